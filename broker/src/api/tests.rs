@@ -46,6 +46,57 @@ fn ask(engine: &QueryEngine, method: &str, path: &str, params: &str) -> (u16, St
     }
 }
 
+#[test]
+fn the_minimum_and_maximum_time_of_prometheus_mean_no_bound() {
+    let (engine, _writer, dir) = open("far-times");
+    for path in ["/api/v1/series", "/api/v1/labels", "/api/v1/label/instance/values"] {
+        for bounds in [
+            "start=-292273086-05-16T16:47:06Z&end=292277025-08-18T07:12:54.999999999Z",
+            "start=-9223309901257974&end=9223309901257974.999",
+        ] {
+            let unbounded = ask(&engine, "GET", path, "match[]=up");
+            assert_eq!(ask(&engine, "GET", path, &format!("match[]=up&{bounds}")), unbounded);
+        }
+        assert_eq!(ask(&engine, "GET", path, "match[]=up&end=NaN").0, 400);
+    }
+    std::fs::remove_dir_all(dir).unwrap();
+}
+
+/// One target that sent a metric as a native histogram made every query of the others' floats fail.
+#[test]
+fn a_metric_may_have_floats_and_histograms() {
+    let (engine, mut writer, dir) = open("mixed");
+    let parts = ["count", "sum"].map(|part| RemoteSeries {
+        labels: Labels::of(&[
+            ("__name__", "up"),
+            ("instance", "c"),
+            ("job", "node"),
+            ("__bucket__", part),
+        ]),
+        samples: vec![(NOW_MS - 1000, 0.0)],
+    });
+    writer.samples(&parts).unwrap();
+    writer.commit(NOW_MS).unwrap();
+
+    // The numbers of floats, histograms and warnings.
+    for (query, wanted) in [
+        ("up", [2, 1, 0]),
+        ("sum by (instance) (last_over_time(up[1m]) * 2)", [2, 1, 0]),
+        ("sum(up)", [0, 0, 1]),
+        ("histogram_count(up)", [1, 0, 0]),
+        ("count(up) == 3", [1, 0, 0]),
+        ("sum(up > 1)", [1, 0, 1]),
+        ("max(up) * on () histogram_sum(up)", [1, 0, 1]),
+    ] {
+        let (status, body) = ask(&engine, "GET", "/api/v1/query", &format!("query={query}"));
+        assert_eq!(status, 200, "{query}: {body}");
+        let found = [r#""value":"#, r#""histogram":"#, "PromQL warning"]
+            .map(|key| body.matches(key).count());
+        assert_eq!(found, wanted, "{query}: {body}");
+    }
+    std::fs::remove_dir_all(dir).unwrap();
+}
+
 /// A page of charts: one grid for all terms, holes where nothing is known, in one answer.
 #[test]
 fn history_stands_on_one_grid() {
@@ -429,7 +480,7 @@ fn limits_are_named() {
     check(&QueryLimits { samples_max: 1, ..usual }, "up", "broker.query_samples is 1");
     check(&QueryLimits { values_max: 21, ..usual }, "up", "the limit per expression is 21");
     let count = "count_values(%22v%22,vector(time()))";
-    check(&QueryLimits { values_max: 120, ..usual }, count, "the limit per expression is 120");
+    check(&QueryLimits { values_max: 10, ..usual }, count, "the limit per expression is 10");
     check(&QueryLimits { output_bytes_max: 100, ..usual }, "up", "broker.query_answer is 100");
     check(&QueryLimits { memory_max: 100, ..usual }, "up", "broker.query_memory is 100");
     std::fs::remove_dir_all(dir).unwrap();

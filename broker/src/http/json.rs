@@ -185,7 +185,7 @@ pub(crate) fn output(output: &QueryOutput, bytes_max: usize) -> JsonBody {
     body
 }
 
-/// Writes native histograms as a result of the same type as `output`.
+/// Writes native histograms, and any floats beside them, as a result of the same type as `output`.
 pub(crate) fn histograms(
     output: &QueryOutput,
     all: impl Iterator<Item = HistogramSeries>,
@@ -198,12 +198,27 @@ pub(crate) fn histograms(
     body.raw(r#","result":"#);
     body.list(all, |body, series| {
         body.metric(&series.labels);
-        if let Some(row) = series.rows.first().filter(|_| is_instant) {
-            body.raw(r#","histogram":"#);
-            body.histogram(row);
-        } else {
-            body.raw(r#","histograms":"#);
-            body.list(&series.rows, JsonBody::histogram);
+        match series.floats[..] {
+            [] => {}
+            [sample, ..] if is_instant => {
+                body.raw(r#","value":"#);
+                body.sample(sample);
+            }
+            _ => {
+                body.raw(r#","values":"#);
+                body.list(series.floats, JsonBody::sample);
+            }
+        }
+        match &series.rows[..] {
+            [] => {}
+            [row, ..] if is_instant => {
+                body.raw(r#","histogram":"#);
+                body.histogram(row);
+            }
+            rows => {
+                body.raw(r#","histograms":"#);
+                body.list(rows, JsonBody::histogram);
+            }
         }
         body.raw("}");
     });
@@ -271,7 +286,14 @@ fn write_value(out: &mut String, value: f64) {
 
 fn quote(out: &mut String, text: &str) {
     out.push('"');
-    for letter in text.chars() {
+
+    // Nearly every label is copied in one piece.
+    let is_plain = |byte: &u8| {
+        matches!(byte, b' '..=b'~') && !matches!(byte, b'"' | b'\\' | b'<' | b'>' | b'&')
+    };
+    let (plain, rest) = text.split_at(text.bytes().take_while(is_plain).count());
+    out.push_str(plain);
+    for letter in rest.chars() {
         match letter {
             '"' => out.push_str("\\\""),
             '\\' => out.push_str("\\\\"),

@@ -6,9 +6,25 @@ use jiff::civil::{DateTime, date};
 
 /// Beyond any time that can be stored: 2^52 ms.
 pub(crate) const FAR_MS: i64 = 1 << 52;
+/// Prometheus' minimum and maximum time, which its clients send for an open range.
+pub(crate) const GO_TIME_MIN: &str = "-292273086-05-16T16:47:06Z";
+pub(crate) const GO_TIME_MAX: &str = "292277025-08-18T07:12:54.999999999Z";
 
 pub(crate) fn optional_time(form: &FormParams, name: &str) -> Result<Option<i64>, ApiError> {
     form.optional(name).map(|text| parse_time(name, text)).transpose()
+}
+
+/// Like [`optional_time`], for the start or the end of a search. A time beyond any that can be stored means no bound.
+pub(crate) fn optional_bound(form: &FormParams, name: &str) -> Result<Option<i64>, ApiError> {
+    let parse = |text: &str| match (text, text.parse::<f64>()) {
+        (GO_TIME_MIN, _) => Ok(-FAR_MS),
+        (GO_TIME_MAX, _) => Ok(FAR_MS),
+        (_, Ok(seconds)) if seconds.is_finite() => {
+            Ok(whole_ms(seconds * 1000.0).unwrap_or(if seconds < 0.0 { -FAR_MS } else { FAR_MS }))
+        }
+        _ => parse_time(name, text),
+    };
+    form.optional(name).map(parse).transpose()
 }
 
 /// Parses the parameter `name` as a time, in ms since the epoch.

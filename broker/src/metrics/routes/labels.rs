@@ -34,8 +34,9 @@ pub(crate) fn series(call: &QueryCall<'_>) -> Result<ApiResponse, ApiError> {
             query.limits,
             query.deadline,
         )?;
-        let parts =
-            store.select(&matchers, range, &query.limits.store()).map_err(QueryError::from)?;
+        let parts = store
+            .select_existing(&matchers, range, &query.limits.store())
+            .map_err(QueryError::from)?;
         for labels in parts.iter().flat_map(|part| (0..part.len()).map(|at| part.labels(at))) {
             // More would only take memory: the body is over its limit already, and will be refused.
             if query.limits.output_bytes_max < bytes {
@@ -95,7 +96,7 @@ fn list_label_texts(
 
     // No series are selected for this, so it also works for more of them than a query may select.
     let question = LabelQuestion { values_of, bytes_max: query.limits.output_bytes_max };
-    let mut all = BTreeSet::new();
+    let mut all = Vec::new();
     for matchers in selectors(form)? {
         all.extend(query.engine.label_names_or_values(
             &question,
@@ -105,6 +106,8 @@ fn list_label_texts(
             query.deadline,
         )?);
     }
+    all.sort();
+    all.dedup();
 
     let mut body = JsonBody::success(query.limits.output_bytes_max);
     body.list(all.iter().take(limit.count_max), |body, text| body.text(text));
@@ -118,8 +121,8 @@ pub(super) fn selectors(form: &FormParams) -> Result<Vec<Vec<LabelMatcher>>, Api
 }
 
 fn time_range(form: &FormParams) -> Result<TimeRange, ApiError> {
-    let start_ms = time::optional_time(form, "start")?.unwrap_or(-time::FAR_MS);
-    let end_ms = time::optional_time(form, "end")?.unwrap_or(time::FAR_MS);
+    let start_ms = time::optional_bound(form, "start")?.unwrap_or(-time::FAR_MS);
+    let end_ms = time::optional_bound(form, "end")?.unwrap_or(time::FAR_MS);
     if end_ms < start_ms {
         return Err(ApiError::BadRequest("end timestamp must not be before start time".to_owned()));
     }

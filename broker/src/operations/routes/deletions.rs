@@ -4,7 +4,7 @@ use crate::http::body::{Form, Json};
 use crate::http::call::ServiceCall;
 use crate::http::error::{ServiceError, bad_value};
 use crate::http::response;
-use crate::http::time::{FAR_MS, moment, moment_ms};
+use crate::http::time::{FAR_MS, GO_TIME_MAX, GO_TIME_MIN, moment, moment_ms};
 use crate::operations::OperationServices;
 use crate::operations::deletion_service::DeletionProgress;
 use schemars::JsonSchema;
@@ -69,7 +69,3 @@ pub(super) fn list(
     };
     Ok(Json(call.services.deletions.list()?.into_iter().map(status).collect()))
 }
-
-/// What Prometheus takes for no bound, although neither is RFC 3339.
-const GO_TIME_MIN: &str = "-292273086-05-16T16:47:06Z";
-const GO_TIME_MAX: &str = "292277025-08-18T07:12:54.999999999Z";

@@ -2,22 +2,18 @@
 
 use crate::error::QueryError;
 use crate::syntax::{matchers, without_parens};
-use crate::value::{ABSENT, NAME, SeriesLabels, StepSeries, Vector, drop_empty, is_absent};
+use crate::value::{ABSENT, NAME, SeriesLabels, StepSeries, Vector, drop_empty};
 use promql_parser::parser::Expr;
 use strobe_store::MatchOp;
 
 /// Yields 1 at the steps where no series of `vector`, the value of `argument`, has a sample.
 pub(crate) fn absent(vector: &Vector, argument: &Expr, steps: usize) -> Result<Vector, QueryError> {
     let mut values = vec![1.0; steps];
-    for series in vector {
-        for (slot, value) in values.iter_mut().zip(&series.values) {
-            if !is_absent(*value) {
-                *slot = ABSENT;
-            }
-        }
+    for (step, _) in vector.iter().flat_map(|series| series.values.samples()) {
+        values[step] = ABSENT;
     }
 
-    Ok(drop_empty(vec![StepSeries { labels: absent_labels(argument)?, values }]))
+    Ok(drop_empty(vec![StepSeries { labels: absent_labels(argument)?, values: values.into() }]))
 }
 
 /// Returns what is known of the missing series: the labels that its selector fixes.

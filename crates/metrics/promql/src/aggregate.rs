@@ -5,9 +5,13 @@ use crate::deadline::WorkMeter;
 use crate::error::QueryError;
 pub(crate) use crate::fold::{Aggregation, fold};
 use crate::memory::HeldBytes;
+use crate::step_values::{StepValues, spanning};
 use crate::value::{ABSENT, SeriesLabels, StepSeries, Vector, drop_empty, is_absent, number};
+use foldhash::{HashMap, HashMapExt};
 use promql_parser::parser::LabelModifier;
-use std::collections::HashMap;
+use std::cmp::Ordering;
+use std::collections::BinaryHeap;
+use std::ops::Range;
 
 /// One group: its labels, and the indices of its members in the input.
 struct SeriesGroup {
@@ -15,11 +19,41 @@ struct SeriesGroup {
     members: Vec<usize>,
 }
 
-/// A member of a group that has a sample at the step being ranked.
+/// A sample at the step being ranked. The best is the least: NaN comes last, and ties are in input order.
+#[derive(Clone, Copy)]
 struct RankedMember {
-    /// Index into [`SeriesGroup::members`].
-    position: usize,
-    value: f64,
+    /// The value, which `topk` negates.
+    key: f64,
+    /// The index of its series in the input.
+    index: usize,
+}
+
+impl Ord for RankedMember {
+    fn cmp(&self, other: &Self) -> Ordering {
+        // `total_cmp` would rank 0 above -0, which PromQL takes for a tie.
+        let nan_last = || self.key.is_nan().cmp(&other.key.is_nan());
+        self.key.partial_cmp(&other.key).unwrap_or_else(nan_last).then(self.index.cmp(&other.index))
+    }
+}
+
+impl PartialOrd for RankedMember {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for RankedMember {
+    fn eq(&self, other: &Self) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for RankedMember {}
+
+impl SeriesGroup {
+    fn steps(&self, vector: &Vector) -> Range<usize> {
+        spanning(self.members.iter().map(|index| vector[*index].values.steps()))
+    }
 }
 
 /// Aggregates `vector`. `parameter` holds `k` or φ for each step, and is empty if the operator takes none.
@@ -40,11 +74,14 @@ pub(crate) fn aggregate(
         return select_k(aggregation, vector, &groups, parameter, meter);
     }
 
+    // A group also has the steps between its members' lives.
+    meter.check_vector_size(groups.iter().map(|group| group.steps(&vector).len()).sum())?;
+
     let mut out = Vec::with_capacity(groups.len());
     for group in groups {
         meter.spend(group.members.len())?;
-        let members: Vec<&[f64]> =
-            group.members.iter().filter_map(|at| vector.get(*at)).map(|s| &s.values[..]).collect();
+        let members =
+            Vec::from_iter(group.members.iter().map(|index| vector[*index].values.as_slice()));
         let values = fold(aggregation, &members, parameter, meter)?;
 
         let series = StepSeries { labels: group.labels, values };
@@ -66,29 +103,31 @@ pub(crate) fn count_values(
 ) -> Result<Vector, QueryError> {
     let mut indices: HashMap<SeriesLabels, usize> = HashMap::new();
     let mut out: Vector = Vec::new();
+    let mut value_count = 0;
 
     for group in group_series(vector, modifier) {
         for series in group.members.iter().filter_map(|at| vector.get(*at)) {
-            for (step, &value) in series.values.iter().enumerate() {
-                if is_absent(value) {
-                    continue;
-                }
-
+            for (step, value) in series.values.samples() {
                 meter.spend(RANKING_WORK)?;
                 let mut labels = group.labels.clone();
                 labels.set(name, number(value));
                 let out_index = *indices.entry(labels.clone()).or_insert(out.len());
                 if out.len() <= out_index {
-                    // Every distinct value makes a series, so the output can be far larger than the input.
-                    meter.check_vector_size(out_index + 1, series.values.len())?;
-                    let new = StepSeries { labels, values: vec![ABSENT; series.values.len()] };
+                    let new = StepSeries { labels, values: StepValues::default() };
                     meter.memory.charge(new.bytes())?;
                     out.push(new);
                 }
 
-                if let Some(slot) = out.get_mut(out_index).and_then(|s| s.values.get_mut(step)) {
-                    *slot = if is_absent(*slot) { 1.0 } else { *slot + 1.0 };
-                }
+                let counts = &mut out[out_index].values;
+                let length_before = counts.stored.len();
+                let slot = counts.slot(step);
+                *slot = if is_absent(*slot) { 1.0 } else { *slot + 1.0 };
+
+                // Every distinct value makes a series, so the output can be far larger than the input.
+                let added = counts.stored.len() - length_before;
+                value_count += added;
+                meter.check_vector_size(value_count)?;
+                meter.memory.charge(added * size_of::<f64>())?;
             }
         }
     }
@@ -102,11 +141,11 @@ fn group_series(vector: &Vector, modifier: Option<&LabelModifier>) -> Vec<Series
 
     for (index, series) in vector.iter().enumerate() {
         let labels = group_labels(&series.labels, modifier);
-        let out_index = *indices.entry(labels.clone()).or_insert(groups.len());
-        match groups.get_mut(out_index) {
-            Some(group) => group.members.push(index),
-            None => groups.push(SeriesGroup { labels, members: vec![index] }),
-        }
+        let group = *indices.entry(labels).or_insert_with_key(|labels| {
+            groups.push(SeriesGroup { labels: labels.clone(), members: Vec::new() });
+            groups.len() - 1
+        });
+        groups[group].members.push(index);
     }
     groups
 }
@@ -132,77 +171,54 @@ fn select_k(
     parameter: &[f64],
     meter: &WorkMeter<'_>,
 ) -> Result<Vector, QueryError> {
-    let steps = vector.first().map_or(0, |series| series.values.len());
-    let mut out_order: Vec<usize> = Vec::new();
+    if vector.is_empty() {
+        return Ok(vector);
+    }
+    let k_by_step = parameter.iter().copied().map(k_as_count).collect::<Result<Vec<_>, _>>()?;
+    let sign = if aggregation == Aggregation::Topk { -1.0 } else { 1.0 };
+    let mut in_rank_order = Vector::new();
+
     for group in groups {
         // The k are chosen anew at every step, so a range query can return more than k series.
-        meter.memory.charge(group.members.len() * steps)?;
-        let mut keep = vec![vec![false; steps]; group.members.len()];
-        for step in 0..steps {
-            meter.spend(group.members.len() * RANKING_WORK)?;
-            let k = k_as_count(parameter.get(step).copied().unwrap_or(0.0))?;
-            let ranked = rank_members(aggregation, &vector, group, step, k);
-            for member in &ranked {
-                if let Some(slot) = keep.get_mut(member.position).and_then(|row| row.get_mut(step))
-                {
-                    *slot = true;
-                }
-            }
-            if steps == 1 {
-                let members = ranked.iter();
-                out_order.extend(members.filter_map(|member| group.members.get(member.position)));
+        let steps = group.steps(&vector);
+        meter.spend(steps.len())?;
+        let mut best: Vec<BinaryHeap<RankedMember>> = vec![BinaryHeap::new(); steps.len()];
+        for &index in &group.members {
+            meter.spend(vector[index].values.stored.len() * RANKING_WORK)?;
+            for (step, value) in vector[index].values.samples() {
+                offer(
+                    &mut best[step - steps.start],
+                    RankedMember { key: sign * value, index },
+                    k_by_step[step],
+                );
             }
         }
 
-        for (position, &member) in group.members.iter().enumerate() {
-            let Some(series) = vector.get_mut(member) else { continue };
-            for (value, keep) in
-                series.values.iter_mut().zip(keep.get(position).into_iter().flatten())
-            {
-                if !keep {
+        // Only a single step has one ranking, and an instant query returns the series in that order.
+        if parameter.len() == 1 {
+            let ranked = best.into_iter().flat_map(BinaryHeap::into_sorted_vec);
+            in_rank_order.extend(ranked.map(|member| vector[member.index].clone()));
+            continue;
+        }
+        for &index in &group.members {
+            for (step, value) in vector[index].values.samples_mut() {
+                let member = RankedMember { key: sign * *value, index };
+                if best[step - steps.start].peek().is_none_or(|worst| member > *worst) {
                     *value = ABSENT;
                 }
             }
         }
     }
-
-    // Only a single step has one ranking, and an instant query returns the series in that order.
-    if steps == 1 {
-        return Ok(out_order.into_iter().filter_map(|at| vector.get(at).cloned()).collect());
-    }
-    Ok(drop_empty(vector))
+    Ok(if parameter.len() == 1 { in_rank_order } else { drop_empty(vector) })
 }
 
-/// Returns the best `k` of the members that have a sample at `step`: best first, NaN last, ties in input order.
-fn rank_members(
-    aggregation: Aggregation,
-    vector: &Vector,
-    group: &SeriesGroup,
-    step: usize,
-    k: usize,
-) -> Vec<RankedMember> {
-    let members = group.members.iter().enumerate().filter_map(|(position, index)| {
-        Some(RankedMember { position, value: *vector.get(*index)?.values.get(step)? })
-    });
-
-    // `total_cmp` would rank 0 above -0, which PromQL takes for a tie.
-    let compare = |a: &RankedMember, b: &RankedMember| {
-        let by_value = match a.value.partial_cmp(&b.value) {
-            Some(order) if aggregation == Aggregation::Topk => order.reverse(),
-            Some(order) => order,
-            None => a.value.is_nan().cmp(&b.value.is_nan()),
-        };
-        by_value.then(a.position.cmp(&b.position))
-    };
-
-    let mut present = Vec::with_capacity(group.members.len());
-    present.extend(members.filter(|member| !is_absent(member.value)));
-    if k < present.len() {
-        present.select_nth_unstable_by(k, compare);
-        present.truncate(k);
+/// Adds a member to the `k` best, if it belongs among them.
+fn offer(best: &mut BinaryHeap<RankedMember>, member: RankedMember, k: usize) {
+    if best.len() < k {
+        best.push(member);
+    } else if let Some(mut worst) = best.peek_mut().filter(|worst| member < **worst) {
+        *worst = member;
     }
-    present.sort_unstable_by(compare);
-    present
 }
 
 #[expect(

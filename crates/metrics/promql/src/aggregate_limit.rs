@@ -2,7 +2,8 @@
 
 use crate::aggregate::{group_labels, k_as_count};
 use crate::error::QueryError;
-use crate::value::{ABSENT, SeriesLabels, Vector, drop_empty, is_absent};
+use crate::step_values::StepValues;
+use crate::value::{ABSENT, SeriesLabels, Vector, count, drop_empty};
 use promql_parser::parser::LabelModifier;
 use std::collections::HashMap;
 use xxhash_rust::xxh64::Xxh64;
@@ -14,15 +15,14 @@ pub(crate) fn limit_k(
     k: &[f64],
 ) -> Result<Vector, QueryError> {
     let allowed = k.iter().copied().map(k_as_count).collect::<Result<Vec<_>, _>>()?;
-    let mut left_by_group = HashMap::new();
+    let mut seen_by_group: HashMap<SeriesLabels, StepValues> = HashMap::new();
     for series in &mut vector {
-        let left = left_by_group
-            .entry(group_labels(&series.labels, modifier))
-            .or_insert_with(|| allowed.clone());
-        for (value, left) in series.values.iter_mut().zip(left).filter(|it| !is_absent(*it.0)) {
-            match left.checked_sub(1) {
-                Some(fewer) => *left = fewer,
-                None => *value = ABSENT,
+        let seen = seen_by_group.entry(group_labels(&series.labels, modifier)).or_default();
+        seen.cover(series.values.steps(), 0.0);
+        for (step, value) in series.values.samples_mut() {
+            *seen.slot(step) += 1.0;
+            if seen.at(step) > count(allowed[step]) {
+                *value = ABSENT;
             }
         }
     }
@@ -36,7 +36,8 @@ pub(crate) fn limit_ratio(mut vector: Vector, ratios: &[f64]) -> Result<Vector, 
     }
     for series in &mut vector {
         let position = position(&series.labels);
-        for (value, &ratio) in series.values.iter_mut().zip(ratios) {
+        for (step, value) in series.values.samples_mut() {
+            let ratio = ratios[step];
             let is_kept = if ratio < 0.0 { position >= 1.0 + ratio } else { position < ratio };
             if !is_kept {
                 *value = ABSENT;

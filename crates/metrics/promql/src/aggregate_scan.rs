@@ -7,7 +7,7 @@
 //! The fast path is taken only where it gives the same answer: there is one metric name, so that dropping
 //! it makes no two series equal, and the sources differ in `job` or `instance`.
 
-use crate::aggregate::{Aggregation, aggregate, fold, group_labels};
+use crate::aggregate::{Aggregation, aggregate};
 use crate::call_arguments::range_argument;
 use crate::context::Evaluation;
 use crate::error::QueryError;
@@ -20,10 +20,11 @@ use crate::range_functions::RangeOutput;
 use crate::read_plan::ScannedColumn;
 use crate::reduce::{LeafReduction, StepReducer};
 use crate::selector::ScanPosition;
+use crate::step_values::spanning;
 use crate::syntax::{matchers, millis, without_parens};
 use crate::value::{NAME, SeriesLabels, StepGrid, StepSeries, Vector, drop_names};
+use foldhash::{HashMap, HashMapExt, HashSet, HashSetExt};
 use promql_parser::parser::{AggregateExpr, Expr, LabelModifier, VectorSelector};
-use std::collections::{HashMap, HashSet};
 use strobe_store::scan_threads::ScanThreads;
 use strobe_store::{LabelMatcher, MatchOp, SelectedPart};
 
@@ -42,11 +43,10 @@ struct SeriesClasses {
     representatives: Vec<usize>,
 }
 
-/// One series of the operand.
-struct GroupMember {
-    /// An index into [`ScanGroups::labels`].
-    group: usize,
-    values: Vec<f64>,
+/// A group that has had at least one series.
+pub(crate) struct FoldedGroup {
+    pub(crate) labels: SeriesLabels,
+    pub(crate) fold: RunningFold,
 }
 
 /// What is done with the series of the operand.
@@ -71,10 +71,8 @@ impl Evaluation<'_> {
         aggregation: Aggregation,
         expr: &AggregateExpr,
         steps: StepGrid,
-        parameter: &[f64],
     ) -> Result<Option<Vector>, QueryError> {
-        // These return their input series, so they need the labels of each.
-        if matches!(aggregation, Aggregation::Topk | Aggregation::Bottomk) {
+        if !aggregation.has_partial_results() {
             return Ok(None);
         }
 
@@ -88,116 +86,87 @@ impl Evaluation<'_> {
         let operation =
             ScanAggregation { aggregation, modifier: expr.modifier.as_ref(), keeps_name };
         let matchers = matchers(selector)?;
-        if self.may_push_down(&leaf) {
-            // For the others, the general path has each broker compute its series.
-            if !aggregation.has_partial_results() {
-                return Ok(None);
-            }
-            if let Some(vector) = self.push_down(&matchers, &leaf, Some(operation.to_partial()))? {
-                if let Some(name) =
-                    matchers.iter().find(|m| is_name(m)).filter(|_| !vector.is_empty())
-                {
-                    self.annotate_window(&leaf.reducer, &name.value);
-                }
-                return Ok(Some(vector));
-            }
-        }
 
-        let aggregated = self.join_pieces(&matchers, &leaf, |piece| {
-            let parameter = parameter.get(piece.steps.clone()).unwrap_or_default();
-            let mut vector = self.aggregate_piece(piece, &leaf, operation, parameter)?;
-            if let Some(part) = piece.parts.first().filter(|_| !vector.is_empty()) {
-                self.annotate_window(&leaf.reducer, part.label(0, NAME).unwrap_or_default());
-            }
-
-            // Groups were numbered in the order of the store's parts, which should not show in the answer.
+        let grouping = operation.to_partial();
+        let aggregated = self.join_pieces(&matchers, &leaf, Some(&grouping), |piece| {
+            // Groups are numbered in the order of the store's parts, which should not show in the answer.
+            let mut vector = self.aggregate_piece(piece, operation)?;
             vector.sort_by(|a, b| a.labels.cmp(&b.labels));
             Ok(vector)
         })?;
+        if let Some(name) =
+            matchers.iter().find(|matcher| is_name(matcher)).filter(|_| !aggregated.is_empty())
+        {
+            self.annotate_window(&leaf.reducer, &name.value);
+        }
         Ok(Some(aggregated))
     }
 
-    /// Returns the groups of one piece of `leaf`, in any order.
-    pub(crate) fn aggregate_piece(
+    /// Returns the groups of one piece, in any order.
+    fn aggregate_piece(
         &self,
         piece: &LeafPiece,
-        leaf: &LeafReduction,
         operation: ScanAggregation<'_>,
-        parameter: &[f64],
-    ) -> Result<Vector, QueryError> {
-        match all_series_differ(&piece.parts) {
-            true => self.fold_piece(piece, leaf, operation, parameter),
-            false => self.aggregate_merged(piece, leaf, operation, parameter),
-        }
-    }
-
-    /// Takes the general path for one piece, because series with equal labels have to be merged first.
-    fn aggregate_merged(
-        &self,
-        piece: &LeafPiece,
-        leaf: &LeafReduction,
-        operation: ScanAggregation<'_>,
-        parameter: &[f64],
     ) -> Result<Vector, QueryError> {
         let ScanAggregation { aggregation, modifier, keeps_name } = operation;
-        self.check_piece_size(piece, leaf)?;
+        if all_series_differ(&piece.parts) {
+            let finish =
+                |FoldedGroup { labels, fold }| StepSeries { labels, values: fold.finish() };
+            let vector: Vector =
+                self.fold_piece(piece, operation)?.into_iter().map(finish).collect();
+            if !vector.iter().any(|series| aggregation.may_have_overflowed(&series.values)) {
+                return Ok(vector);
+            }
+        }
+
+        // The general path merges series with equal labels first, and has all members at hand.
         let series = self.scan_piece(piece)?;
         let series = if keeps_name { series } else { drop_names(series) };
-        aggregate(aggregation, series, modifier, parameter, &self.meter)
+        aggregate(aggregation, series, modifier, &[], &self.meter)
     }
 
-    fn fold_piece(
+    /// Adds each series to its group and frees it, so that memory follows the groups. All series must differ.
+    pub(crate) fn fold_piece(
         &self,
         piece: &LeafPiece,
-        leaf: &LeafReduction,
         operation: ScanAggregation<'_>,
-        parameter: &[f64],
-    ) -> Result<Vector, QueryError> {
+    ) -> Result<Vec<FoldedGroup>, QueryError> {
         let ScanAggregation { aggregation, modifier, keeps_name } = operation;
         let groups = find_groups(&piece.parts, modifier, keeps_name);
+
+        let mut steps_by_group = vec![0..0; groups.labels.len()];
+        for (part, group_of) in piece.parts.iter().zip(&groups.group_of) {
+            let mut part_values = 0;
+            for (steps, &group) in piece.steps_of_series(part).zip(group_of) {
+                part_values += steps.len();
+                steps_by_group[group] = spanning([steps_by_group[group].clone(), steps]);
+            }
+
+            // The series of one part are held together.
+            self.meter.check_vector_size(part_values)?;
+        }
+        let value_count = steps_by_group.iter().map(ExactSizeIterator::len).sum();
+        self.meter.check_vector_size(value_count)?;
+        let label_bytes: usize = groups.labels.iter().map(SeriesLabels::bytes).sum();
+        self.meter.memory.charge(label_bytes + RunningFold::bytes_for(value_count))?;
+
         let reduce = |position: ScanPosition<'_>, column: ScannedColumn<'_>| {
-            let of_part = groups.group_of.get(position.part_index);
-            let group = of_part.and_then(|groups| groups.get(position.series_index)).copied();
-            let group = group.ok_or(QueryError::Internal("a series without a group"))?;
             let Some(values) = column.reduce(&piece.leaf, &self.meter, position.bounds)? else {
                 return Ok(None);
             };
-            self.meter.memory.charge(size_of_val(&values[..]))?;
-            Ok(Some(GroupMember { group, values }))
+            self.meter.memory.charge(values.bytes())?;
+            Ok(Some((groups.group_of[position.part_index][position.series_index], values)))
         };
+        let folds = GroupFolds::new(aggregation, groups.labels.len(), &self.meter.memory);
+        let take = |members: Vec<_>| {
+            folds.queue(members.into_iter());
+            Ok(())
+        };
+        self.scan_parts_into(&piece.parts, &piece.plan, reduce, take, &|| folds.add_queued())?;
 
         // A group exists as soon as a series is selected, but that series may have no value at any step.
-        let group_count = groups.labels.len();
-        let steps = piece.steps.len();
-        let folded: Vec<Option<Vec<f64>>> = if RunningFold::new(aggregation, 0).is_some() {
-            // Each series is added to its group and freed, so memory follows the groups.
-            self.meter.check_vector_size(group_count, leaf.timing.steps.count)?;
-            let folds = GroupFolds::new(aggregation, group_count, steps, &self.meter.memory);
-            let take = |members: Vec<GroupMember>| {
-                members.into_iter().try_for_each(|member| folds.queue(member.group, member.values))
-            };
-            self.scan_parts_into(&piece.parts, &piece.plan, reduce, take, &|| folds.add_queued())?;
-            folds.finish()
-        } else {
-            self.check_piece_size(piece, leaf)?;
-            let found = self.scan_parts(&piece.parts, &piece.plan, reduce)?;
-            let mut members: Vec<Vec<&[f64]>> = vec![Vec::new(); group_count];
-            found.iter().for_each(|member| members[member.group].push(&member.values));
-
-            let fold_group = |members: &Vec<&[f64]>| {
-                (!members.is_empty())
-                    .then(|| fold(aggregation, members, parameter, &self.meter))
-                    .transpose()
-            };
-            members.iter().map(fold_group).collect::<Result<_, _>>()?
-        };
-
-        let series = groups.labels.into_iter().zip(folded);
-        let out: Vector = series
-            .filter_map(|(labels, values)| Some(StepSeries { labels, values: values? }))
-            .collect();
-        self.meter.memory.charge(out.iter().map(|series| series.labels.bytes()).sum())?;
-        Ok(out)
+        let folded = groups.labels.into_iter().zip(folds.finish());
+        Ok(folded.filter_map(|(labels, fold)| Some(FoldedGroup { labels, fold: fold? })).collect())
     }
 
     /// Returns `None` if the operand is not of a form that the fast path can take.
@@ -326,11 +295,10 @@ fn find_groups_in(
         // This is the saving: full labels are built for one series of each class only.
         let mut group_of_class = Vec::with_capacity(classes.representatives.len());
         for &series in &classes.representatives {
-            let mut labels = SeriesLabels::from_pairs(part.labels(series).0);
-            if !keeps_name {
-                labels.set(NAME, String::new());
-            }
-            group_of_class.push(groups.number(group_labels(&labels, Some(modifier)), &mut indices));
+            let pairs = part.source_pairs().chain(part.own_pairs(series));
+            let labels =
+                grouping_labels(pairs.filter(|(name, _)| keeps_name || *name != NAME), modifier);
+            group_of_class.push(groups.number(labels, &mut indices));
         }
 
         let of_series = classes.class_of.iter().filter_map(|class| group_of_class.get(*class));
@@ -346,13 +314,25 @@ fn classify(part: &SelectedPart, modifier: &LabelModifier) -> SeriesClasses {
     // Only the series' own labels count. Those of this source may coincide with some of them, and the
     // classes have to hold for other sources too.
     let class_of = (0..part.len()).map(|series| {
-        let own = group_labels(&SeriesLabels::from_pairs(part.own_labels(series)), Some(modifier));
+        let own = grouping_labels(part.own_pairs(series), modifier);
         *known.entry(own).or_insert_with(|| {
             representatives.push(series);
             representatives.len() - 1
         })
     });
     SeriesClasses { class_of: class_of.collect(), representatives }
+}
+
+/// Returns the labels of the group that a series with these labels belongs to.
+fn grouping_labels<'a>(
+    pairs: impl Iterator<Item = (&'a str, &'a str)>,
+    modifier: &LabelModifier,
+) -> SeriesLabels {
+    let is_listed = |name: &str| modifier.labels().labels.iter().any(|listed| listed == name);
+    SeriesLabels::from_borrowed(pairs.filter(|(name, _)| match modifier {
+        LabelModifier::Include(_) => is_listed(name),
+        LabelModifier::Exclude(_) => *name != NAME && !is_listed(name),
+    }))
 }
 
 /// Starting a thread takes about as long as grouping so many parts.

@@ -7,14 +7,16 @@
 use crate::deadline::WorkMeter;
 use crate::error::QueryError;
 use crate::memory::HeldBytes;
+use crate::step_values::StepValues;
 use crate::value::{ABSENT, NAME, SeriesLabels, StepSeries, Vector, drop_empty, is_absent};
+use foldhash::fast::RandomState;
+use foldhash::{HashMap, HashMapExt};
 use promql_parser::parser::token::{
     T_ADD, T_ATAN2, T_DIV, T_EQLC, T_GTE, T_GTR, T_LAND, T_LOR, T_LSS, T_LTE, T_LUNLESS, T_MOD,
     T_MUL, T_NEQ, T_POW, T_SUB, TokenId,
 };
 use promql_parser::parser::{BinModifier, LabelModifier, VectorMatchCardinality};
-use std::collections::HashMap;
-use std::hash::{BuildHasher, RandomState};
+use std::hash::BuildHasher;
 
 /// An arithmetic or comparison operator.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -128,11 +130,8 @@ pub(crate) fn with_scalar(
     compare: ComparisonMode,
 ) -> Vector {
     for series in &mut vector {
-        for (value, &number) in series.values.iter_mut().zip(scalar) {
-            // Arithmetic would turn the marker into an ordinary NaN, which counts as a sample.
-            if is_absent(*value) {
-                continue;
-            }
+        for (step, value) in series.values.samples_mut() {
+            let number = scalar[step];
             let (left, right) = match order {
                 OperandOrder::VectorFirst => (*value, number),
                 OperandOrder::ScalarFirst => (number, *value),
@@ -141,7 +140,7 @@ pub(crate) fn with_scalar(
         }
 
         if operator.drops_name() || compare == ComparisonMode::Bool {
-            series.labels = series.labels.without_name();
+            series.labels.set(NAME, String::new());
         }
     }
     vector
@@ -179,36 +178,46 @@ pub(crate) fn vectors(
 
     // Two series of the "one" side at the same step are an error even if nothing matches them, as long as
     // both sides have a sample at that step.
-    let live = live_steps(many);
+    let mut live = None;
     for (signature, group) in groups.iter().filter(|(_, group)| 1 < group.len()) {
-        meter.spend(group.len() * live.len())?;
-        check_one_side(group, &live, signature, if swapped { "left" } else { "right" })?;
+        let live = live.get_or_insert_with(|| live_steps(many));
+        meter.spend(group.iter().map(|series| series.values.stored.len()).sum())?;
+        check_one_side(group, live, signature, if swapped { "left" } else { "right" })?;
+    }
+
+    let mut member_counts: HashMap<SeriesLabels, usize> = HashMap::new();
+    if matches!(matching.cardinality, Cardinality::OneToOne) {
+        for series in many {
+            *member_counts.entry(matching.signature(&series.labels)).or_default() += 1;
+        }
     }
 
     let mut results = MatchedSeries::default();
-    let mut matched_steps: HashMap<SeriesLabels, Vec<bool>> = HashMap::new();
+    let mut matched_steps: HashMap<SeriesLabels, StepValues> = HashMap::new();
     for series in many {
         let signature = matching.signature(&series.labels);
 
         // The group may have several series: the check above leaves those that take turns over time.
         let Some(group) = groups.get(&signature) else { continue };
+        meter.spend(group.len())?;
         for other in group {
-            meter.spend(series.values.len())?;
-            let values = matching.values(series, other);
+            let Some(values) = matching.values(&series.values, &other.values) else { continue };
+            meter.spend(values.stored.len())?;
 
             // The two may never have a sample at the same step, or a comparison may have filtered out all.
-            if values.iter().copied().all(is_absent) {
+            if !values.has_samples() {
                 continue;
             }
 
             // Without a group modifier, each match group may yield only one sample at a step.
-            if matches!(matching.cardinality, Cardinality::OneToOne) {
-                let matched = matched_steps.entry(signature.clone());
-                claim_steps(matched.or_insert_with(|| vec![false; values.len()]), &values)?;
+            if member_counts.get(&signature).is_some_and(|count| *count > 1)
+                && matched_steps.entry(signature.clone()).or_default().merge(&values)
+            {
+                return Err(QueryError::Execution(IMPLICIT_GROUP.to_owned()));
             }
 
             let labels = matching.result_labels(&series.labels, &other.labels);
-            meter.memory.charge(labels.bytes() + size_of_val(&values[..]))?;
+            meter.memory.charge(labels.bytes() + values.bytes())?;
             results.add(
                 labels,
                 values,
@@ -231,17 +240,12 @@ pub(crate) fn sets(
 ) -> Result<Vector, QueryError> {
     // Only the match groups are needed, so any operator will do.
     let matching = VectorMatching::new(BinaryOperator::Equal, modifier);
-    let steps = left.iter().chain(&right).map(|series| series.values.len()).max().unwrap_or(0);
 
     // All three filter one side by the presence of the other. `a or b` is `a` together with `b unless a`.
     let (mask, mut filtered) = if token == T_LOR { (left, right) } else { (right, left) };
-    let mut present: HashMap<SeriesLabels, Vec<bool>> = HashMap::new();
+    let mut present: HashMap<SeriesLabels, StepValues> = HashMap::new();
     for series in &mask {
-        let seen =
-            present.entry(matching.signature(&series.labels)).or_insert_with(|| vec![false; steps]);
-        for (seen, value) in seen.iter_mut().zip(&series.values) {
-            *seen |= !is_absent(*value);
-        }
+        present.entry(matching.signature(&series.labels)).or_default().merge(&series.values);
     }
 
     let keeps_matches = match token {
@@ -251,9 +255,8 @@ pub(crate) fn sets(
     };
     for series in &mut filtered {
         let seen = present.get(&matching.signature(&series.labels));
-        for (index, value) in series.values.iter_mut().enumerate() {
-            let seen = seen.and_then(|seen| seen.get(index)).copied().unwrap_or(false);
-            if seen != keeps_matches {
+        for (step, value) in series.values.samples_mut() {
+            if seen.is_some_and(|seen| !is_absent(seen.at(step))) != keeps_matches {
                 *value = ABSENT;
             }
         }
@@ -331,7 +334,7 @@ impl MatchedSeries {
     fn add(
         &mut self,
         labels: SeriesLabels,
-        values: Vec<f64>,
+        values: StepValues,
         error_text: &str,
     ) -> Result<(), QueryError> {
         let index = self.index_of(&labels);
@@ -340,14 +343,8 @@ impl MatchedSeries {
             return Ok(());
         };
 
-        for (slot, value) in known.values.iter_mut().zip(values) {
-            if is_absent(value) {
-                continue;
-            }
-            if !is_absent(*slot) {
-                return Err(QueryError::Execution(format!("{error_text}: {}", known.labels)));
-            }
-            *slot = value;
+        if known.values.merge(&values) {
+            return Err(QueryError::Execution(format!("{error_text}: {}", known.labels)));
         }
         Ok(())
     }
@@ -395,8 +392,15 @@ impl<'a> VectorMatching<'a> {
         self.result_labels(&named, &SeriesLabels::default()) == named
     }
 
-    fn values(&self, many: &StepSeries, one: &StepSeries) -> Vec<f64> {
-        many.values.iter().zip(&one.values).map(|(&many, &one)| self.value(many, one)).collect()
+    /// Returns `None` if one of the two ends before the other begins.
+    fn values(&self, many: &StepValues, one: &StepValues) -> Option<StepValues> {
+        let steps = many.first_step.max(one.first_step)..many.steps().end.min(one.steps().end);
+        if steps.is_empty() {
+            return None;
+        }
+        let pairs = many.within(&steps).iter().zip(one.within(&steps));
+        let stored = pairs.map(|(&many, &one)| self.value(many, one)).collect();
+        Some(StepValues { first_step: steps.start, stored })
     }
 
     pub(crate) fn value(&self, many: f64, one: f64) -> f64 {
@@ -437,28 +441,11 @@ impl<'a> VectorMatching<'a> {
     }
 }
 
-/// Marks the steps at which `values` has a sample, and refuses a step that is marked already.
-fn claim_steps(claimed: &mut [bool], values: &[f64]) -> Result<(), QueryError> {
-    for (claimed, value) in claimed.iter_mut().zip(values) {
-        if !is_absent(*value) && std::mem::replace(claimed, true) {
-            return Err(QueryError::Execution(
-                "multiple matches for labels: many-to-one matching must be explicit \
-                 (group_left/group_right)"
-                    .to_owned(),
-            ));
-        }
-    }
-    Ok(())
-}
-
-/// Returns for each step whether any series has a sample there.
-fn live_steps(vector: &Vector) -> Vec<bool> {
-    let steps = vector.first().map_or(0, |series| series.values.len());
-    let mut live = vec![false; steps];
+/// Returns values that have a sample wherever any series has one.
+fn live_steps(vector: &Vector) -> StepValues {
+    let mut live = StepValues::default();
     for series in vector {
-        for (live, value) in live.iter_mut().zip(&series.values) {
-            *live |= !is_absent(*value);
-        }
+        live.merge(&series.values);
     }
     live
 }
@@ -466,14 +453,16 @@ fn live_steps(vector: &Vector) -> Vec<bool> {
 /// Refuses a match group of the "one" side that has two samples at a live step.
 fn check_one_side(
     group: &[&StepSeries],
-    live: &[bool],
+    live: &StepValues,
     signature: &SeriesLabels,
     side: &str,
 ) -> Result<(), QueryError> {
-    for (step, _) in live.iter().enumerate().filter(|(_, live)| **live) {
-        let here = |series: &&&StepSeries| series.values.get(step).is_some_and(|v| !is_absent(*v));
-        let mut present = group.iter().filter(here);
-        if let (Some(first), Some(second)) = (present.next(), present.next()) {
+    let mut seen = StepValues::default();
+    for second in group {
+        let is_taken = |step: usize| !is_absent(seen.at(step)) && !is_absent(live.at(step));
+        if let Some((step, _)) = second.values.samples().find(|(step, _)| is_taken(*step))
+            && let Some(first) = group.iter().find(|series| !is_absent(series.values.at(step)))
+        {
             return Err(QueryError::Execution(format!(
                 "found duplicate series for the match group {signature} on the {side} hand-side of \
                  the operation: [{}, {}]; many-to-many matching not allowed: matching labels must \
@@ -481,6 +470,10 @@ fn check_one_side(
                 first.labels, second.labels
             )));
         }
+        seen.merge(&second.values);
     }
     Ok(())
 }
+
+const IMPLICIT_GROUP: &str =
+    "multiple matches for labels: many-to-one matching must be explicit (group_left/group_right)";

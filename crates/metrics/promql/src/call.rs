@@ -5,14 +5,12 @@ use crate::call_arguments::{FunctionCall, range_argument};
 use crate::context::{Evaluation, QueryAudience};
 use crate::error::QueryError;
 use crate::functions::InstantFunction;
-use crate::memory::HeldBytes;
 use crate::range_functions::{RangeFunction, RangeOutput};
-use crate::reduce::{LeafReduction, StepReducer};
+use crate::reduce::StepReducer;
 use crate::syntax::millis;
-use crate::value::{ABSENT, ExpressionValue, NAME, StepGrid, StepSeries, Vector, drop_names};
-use crate::windows::WindowBounds;
+use crate::value::{ABSENT, ExpressionValue, StepGrid, Vector, drop_names};
 use promql_parser::parser::value::ValueType;
-use promql_parser::parser::{Call, Expr, SubqueryExpr};
+use promql_parser::parser::{Call, Expr};
 
 impl Evaluation<'_> {
     pub(crate) fn call(&self, call: &Call, steps: StepGrid) -> Result<ExpressionValue, QueryError> {
@@ -52,7 +50,7 @@ impl Evaluation<'_> {
         let ExpressionValue::Vector(mut mapped) = (function.compute)(&call)? else {
             return Err(QueryError::Internal("a function of samples returned no vector"));
         };
-        Ok(mapped.pop().map_or_else(|| vec![ABSENT; samples.len()], |series| series.values))
+        Ok(mapped.pop().map_or_else(|| vec![ABSENT; samples.len()], |series| series.values.stored))
     }
 
     /// Looks up a range function, in the variant that this query uses.
@@ -108,31 +106,5 @@ impl Evaluation<'_> {
             RangeOutput::KeepsName => binary::merge_equal_labels(vector),
             RangeOutput::Combined(combine) => combine(&vector, argument, steps.count),
         }
-    }
-
-    fn reduce_subquery(
-        &self,
-        subquery: &SubqueryExpr,
-        steps: StepGrid,
-        reducer: StepReducer,
-    ) -> Result<Vector, QueryError> {
-        let timing = self.timing(steps, subquery.at.as_ref(), subquery.offset.as_ref())?;
-        let leaf = LeafReduction { timing, reducer };
-        let inner = self.subquery(subquery, steps)?;
-
-        // The subquery's points take the place of stored samples. They have no stale markers among them.
-        let mut reduced = Vec::with_capacity(inner.len());
-        let mut bounds = WindowBounds::default();
-        for raw in inner {
-            if let Some(values) = leaf.reduce(&raw.times, &raw.values, &self.meter, &mut bounds)? {
-                let series = StepSeries { labels: raw.labels, values };
-                self.meter.memory.charge(series.bytes())?;
-                reduced.push(series);
-            }
-        }
-        if let Some(first) = reduced.first() {
-            self.annotate_window(&leaf.reducer, first.labels.value(NAME));
-        }
-        Ok(reduced)
     }
 }

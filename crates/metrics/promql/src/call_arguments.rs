@@ -38,7 +38,7 @@ impl FunctionCall<'_> {
         if let Some(samples) = self.samples {
             return Ok(vec![StepSeries {
                 labels: SeriesLabels::default(),
-                values: samples.to_vec(),
+                values: samples.to_vec().into(),
             }]);
         }
         self.evaluation.vector(self.argument(index)?, self.steps)
@@ -88,7 +88,10 @@ impl FunctionCall<'_> {
     ) -> Result<ExpressionValue, QueryError> {
         // The argument of a date function defaults to `vector(time())`.
         let vector = if self.argument_count() == 0 {
-            vec![StepSeries { labels: SeriesLabels::default(), values: self.steps.seconds() }]
+            vec![StepSeries {
+                labels: SeriesLabels::default(),
+                values: self.steps.seconds().into(),
+            }]
         } else {
             self.vector(0)?
         };

@@ -73,11 +73,21 @@ pub(crate) struct HistogramUse {
     pub(crate) is_in_function: AtomicBool,
     /// The error that is being returned is that of a selected histogram.
     pub(crate) was_refused: AtomicBool,
+    /// The selection that was last refused had floats too.
+    pub(crate) was_mixed: AtomicBool,
+    /// Selections leave histograms out, with a warning.
+    pub(crate) are_left_out: AtomicBool,
 }
 
 impl HistogramUse {
     pub(crate) fn new(may_be_result: bool) -> Self {
-        Self { may_be_result, is_in_function: false.into(), was_refused: false.into() }
+        Self {
+            may_be_result,
+            is_in_function: false.into(),
+            was_refused: false.into(),
+            was_mixed: false.into(),
+            are_left_out: false.into(),
+        }
     }
 
     /// Call it before the query is evaluated once more.

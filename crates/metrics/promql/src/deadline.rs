@@ -4,7 +4,7 @@
 //! values reports its work to a [`WorkMeter`], which reads the clock once in [`WORK_PER_CLOCK_READ`] units. So a
 //! query stops within that much work (about a millisecond) after it times out or is abandoned.
 
-use crate::error::{QueryError, saturating_u64};
+use crate::error::{QueryError, check_value_count, saturating_u64};
 use crate::memory::QueryMemory;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -182,19 +182,9 @@ impl<'a> WorkMeter<'a> {
     /// Checks the size of a vector before it is built.
     ///
     /// # Errors
-    /// It would have more values than one expression may hold.
-    pub(crate) fn check_vector_size(&self, series: usize, steps: usize) -> Result<(), QueryError> {
-        let found = series.saturating_mul(steps);
-        if self.values_max < found {
-            return Err(QueryError::Limit {
-                what: "series times steps",
-                found: saturating_u64(found),
-                name: "per expression",
-                max: saturating_u64(self.values_max),
-                advice: "use a larger step, a shorter range or fewer series",
-            });
-        }
-        Ok(())
+    /// It would have more values than one run of steps may hold: see [`crate::runs`].
+    pub(crate) fn check_vector_size(&self, value_count: usize) -> Result<(), QueryError> {
+        check_value_count(value_count, self.values_max)
     }
 }
 

@@ -6,6 +6,7 @@
 use crate::context::{Evaluation, HistogramUse, QueryAudience};
 use crate::deadline::{Deadline, WorkMeter};
 use crate::error::QueryError;
+use crate::label_lists::LabelListQuestion;
 use crate::limits::QueryLimits;
 use crate::memory::QueryMemory;
 use crate::notes::QueryNotes;
@@ -260,6 +261,14 @@ impl QueryEngine {
         deadline: Deadline<'_>,
     ) -> Result<Vec<String>, QueryError> {
         let matchers = &*self.scope.narrow(matchers);
+        if let Some(peers) = self.peer_selector.as_deref() {
+            let question =
+                LabelListQuestion { list: question.clone(), matchers: matchers.to_vec(), range };
+            if let Some(texts) = question.ask_all(&self.store, peers, deadline)? {
+                return Ok(texts);
+            }
+        }
+
         let (depth, limits, labels) = (PageDepth::Names, limits.store(), Some(question));
         let selection = PeerSelection { matchers, range, depth, limits, labels };
         let store = self.select_at_peers(selection, deadline)?;
@@ -301,7 +310,7 @@ impl QueryEngine {
             options: &self.options,
             scope: &self.scope,
             limits,
-            meter: WorkMeter::new(deadline, limits.values_max).with_memory(memory),
+            meter: WorkMeter::new(deadline, limits.run_values_max()).with_memory(memory),
             range,
             samples_scanned: AtomicU64::new(0),
             budget: ReadBudget::default(),
@@ -388,6 +397,9 @@ impl QueryEngine {
         if let Ok(question) = serde_json::from_str::<ChangesQuestion>(question) {
             return question.answer(&self.store);
         }
+        if let Ok(question) = serde_json::from_str::<LabelListQuestion>(question) {
+            return question.answer(&self.store);
+        }
 
         // The question has its own times.
         let evaluation = self.evaluation(TimeRange { start_ms: 0, end_ms: 0 }, limits, deadline);
@@ -417,9 +429,11 @@ impl QueryEngine {
                 if let Some(series) = evaluation.read_overlay_raw(&matrix.vs, range)? {
                     return Ok(QueryOutput::Matrix(series));
                 }
-                return Ok(QueryOutput::Matrix(
-                    evaluation.read_raw(&matchers(&matrix.vs)?, range)?,
-                ));
+                let matchers = matchers(&matrix.vs)?;
+                let read = || evaluation.read_raw(&matchers, range);
+                return read()
+                    .or_else(|why| evaluation.floats_of_mixture(why, read))
+                    .map(QueryOutput::Matrix);
             }
             Expr::Subquery(subquery) => {
                 return Ok(QueryOutput::Matrix(evaluation.subquery(subquery, steps)?));
@@ -435,7 +449,7 @@ impl QueryEngine {
                 // asked for.
                 let vector = drop_empty(vector).into_iter();
                 QueryOutput::Vector(
-                    vector.map(|s| (s.labels, only_sample(at_ms, &s.values))).collect(),
+                    vector.map(|s| (s.labels, only_sample(at_ms, &s.values.stored))).collect(),
                 )
             }
         })
@@ -466,14 +480,14 @@ impl QueryEngine {
         let ahead_ms = look_ahead_ms(&mut expr).filter(|_| self.is_caching && steps.count > 1);
 
         self.evaluate(range, limits, deadline, |evaluation| {
-            let vector = match ahead_ms.filter(|_| evaluation.budget.is_raw(&self.options)) {
+            let matrix = match ahead_ms.filter(|_| evaluation.budget.is_raw(&self.options)) {
                 Some(ahead_ms) => {
                     let query = CacheableQuery { text, expr: &expr, steps, ahead_ms };
                     evaluation.eval_cached(&self.results, &query)?
                 }
                 None => evaluation.eval_range(&expr, steps)?,
             };
-            evaluation.matrix(steps, vector).map(QueryOutput::Matrix)
+            Ok(QueryOutput::Matrix(matrix))
         })
     }
 }

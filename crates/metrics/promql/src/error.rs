@@ -87,3 +87,19 @@ impl From<StoreError> for QueryError {
 pub(crate) fn saturating_u64(n: usize) -> u64 {
     u64::try_from(n).unwrap_or(u64::MAX)
 }
+
+/// Refuses a vector or a result of more than `max` values.
+pub(crate) fn check_value_count(found: usize, max: usize) -> Result<(), QueryError> {
+    if found <= max {
+        return Ok(());
+    }
+    Err(QueryError::Limit {
+        what: VALUE_COUNT,
+        found: saturating_u64(found),
+        name: "per expression",
+        max: saturating_u64(max),
+        advice: "use a larger step, a shorter range or fewer series",
+    })
+}
+
+pub(crate) const VALUE_COUNT: &str = "series times steps";

@@ -8,43 +8,24 @@ use crate::error::QueryError;
 use crate::memory::HeldBytes;
 use crate::operators::combine;
 use crate::reduce::StepReducer;
-use crate::syntax::{millis, without_parens};
-use crate::value::{
-    ExpressionValue, RawSeries, SeriesLabels, StepGrid, StepSeries, Vector, drop_empty, drop_names,
-    is_absent, map_samples,
-};
+use crate::step_invariance::is_step_invariant;
+use crate::syntax::without_parens;
+use crate::value::{ExpressionValue, StepGrid, Vector, drop_empty, drop_names, map_samples};
 use crate::version::PromQlVersion;
 use promql_parser::parser::token::{T_ATAN2, T_COUNT_VALUES, T_LIMIT_RATIO, T_LIMITK};
-use promql_parser::parser::{AggregateExpr, BinaryExpr, Expr, SubqueryExpr};
-use strobe_store::TimeRange;
+use promql_parser::parser::{AggregateExpr, BinaryExpr, Expr};
 
 impl Evaluation<'_> {
     /// Evaluates an expression. Afterwards only its value counts against the query's memory.
     pub(crate) fn eval(&self, expr: &Expr, steps: StepGrid) -> Result<ExpressionValue, QueryError> {
         let before = self.meter.memory.held();
-        let value =
-            self.value_of(expr, steps).or_else(|why| self.retry_with_counts(expr, steps, why))?;
+        let value = self
+            .value_of(expr, steps)
+            .or_else(|why| self.retry_with_counts(expr, steps, why))
+            .or_else(|why| self.retry_with_floats(expr, steps, why))?;
         self.meter.memory.settle(before, value.bytes())?;
         self.meter.spend(0)?;
         Ok(value)
-    }
-
-    /// Evaluates a whole range query.
-    pub(crate) fn eval_range(&self, expr: &Expr, steps: StepGrid) -> Result<Vector, QueryError> {
-        let mut vector = match self.eval_result(expr, steps)? {
-            ExpressionValue::Scalar(values) => {
-                // The result is always a matrix, so a scalar becomes one series without labels.
-                vec![StepSeries { labels: SeriesLabels::default(), values }]
-            }
-            ExpressionValue::Vector(vector) => vector,
-            ExpressionValue::Text(_) => {
-                return Err(QueryError::Internal("a text from a vector expression"));
-            }
-        };
-
-        // Prometheus sorts the result by labels, whatever `sort` or `topk` did.
-        vector.sort_by(|a, b| a.labels.cmp(&b.labels));
-        Ok(vector)
     }
 
     fn value_of(&self, expr: &Expr, steps: StepGrid) -> Result<ExpressionValue, QueryError> {
@@ -52,6 +33,10 @@ impl Evaluation<'_> {
             && let Some(vector) = shortcut.expression(self, expr)?
         {
             return Ok(ExpressionValue::Vector(vector));
+        }
+
+        if steps.count > 1 && is_step_invariant(expr) {
+            return self.repeat_first_step(expr, steps);
         }
 
         Ok(match expr {
@@ -182,73 +167,12 @@ impl Evaluation<'_> {
         }
 
         // Directly over stored series there is a faster way, which does not build the labels of each.
-        if let Some(vector) = self.scan_aggregated(aggregation, expr, steps, &parameter)? {
+        if let Some(vector) = self.scan_aggregated(aggregation, expr, steps)? {
             return Ok(drop_empty(vector));
         }
         let vector = self.vector(&expr.expr, steps)?;
         Ok(drop_empty(aggregate(aggregation, vector, modifier, &parameter, &self.meter)?))
     }
-
-    /// Evaluates the inner expression at every step that the windows of the `outer` steps need.
-    pub(crate) fn subquery(
-        &self,
-        subquery: &SubqueryExpr,
-        outer: StepGrid,
-    ) -> Result<Vec<RawSeries>, QueryError> {
-        let timing = self.timing(outer, subquery.at.as_ref(), subquery.offset.as_ref())?;
-        let TimeRange { start_ms: first, end_ms: last } = timing.span(millis(subquery.range)?);
-        let first = self.version.first_ms(first);
-        let default_step_ms = self.options.subquery_step_ms.unwrap_or(SUBQUERY_STEP_MS);
-        let step_ms = subquery.step.map_or(Ok(default_step_ms), millis)?;
-        if step_ms < 1 {
-            return Err(QueryError::Parse("a subquery's step must be positive".to_owned()));
-        }
-
-        // As in Prometheus, the inner steps lie on multiples of the step, whenever the query starts.
-        let start_ms = first.saturating_add((-first).rem_euclid(step_ms));
-
-        // A range shorter than the step may contain no multiple of it.
-        let count = if last < start_ms { 0 } else { (last - start_ms) / step_ms + 1 };
-        let count = usize::try_from(count).unwrap_or(usize::MAX);
-        let steps = StepGrid { start_ms, step_ms, count };
-
-        // The limit on a query's steps does not cover subqueries, and even a number takes a value for each
-        // step.
-        self.meter.check_vector_size(1, count)?;
-        self.meter.announce(count.saturating_mul(size_of::<f64>()))?;
-        self.matrix(steps, self.vector(&subquery.expr, steps)?)
-    }
-
-    /// Converts columns of steps into lists of points, and leaves out series that have none.
-    pub(crate) fn matrix(
-        &self,
-        steps: StepGrid,
-        vector: Vector,
-    ) -> Result<Vec<RawSeries>, QueryError> {
-        // A point is twice as large as a value, since it has a time too. Each column is freed once it is
-        // converted, so only the difference is charged.
-        self.meter
-            .memory
-            .charge(vector.iter().map(|series| size_of_val(&series.values[..])).sum())?;
-
-        let mut matrix = Vec::new();
-        for series in vector {
-            self.meter.announce(2 * size_of_val(&series.values[..]))?;
-            matrix.extend(Some(to_points(series, steps)).filter(|raw| !raw.times.is_empty()));
-        }
-        Ok(matrix)
-    }
-}
-
-fn to_points(series: StepSeries, steps: StepGrid) -> RawSeries {
-    let points = || series.values.iter().enumerate().filter(|(_, value)| !is_absent(**value));
-
-    // Counting first gives exact capacities; a growing vector could take more memory than was charged.
-    let count = points().count();
-    let (mut times, mut values) = (Vec::with_capacity(count), Vec::with_capacity(count));
-    times.extend(points().map(|(step, _)| steps.at(step)));
-    values.extend(points().map(|(_, value)| *value));
-    RawSeries { labels: series.labels, times, values }
 }
 
 /// Returns how many vectors have to be held at once, at least, to evaluate an expression.
@@ -270,6 +194,3 @@ fn held_at_once(expr: &Expr) -> usize {
     };
     operands.max(1)
 }
-
-/// Prometheus' default for `[range:]`: its evaluation interval.
-const SUBQUERY_STEP_MS: i64 = 60_000;

@@ -3,6 +3,7 @@
 use crate::deadline::WorkMeter;
 use crate::error::QueryError;
 use crate::statistics::{CompensatedSum, mean, quantile};
+use crate::step_values::{StepSlice, StepValues, spanning};
 use crate::value::{ABSENT, is_absent};
 use crate::version::PromQlVersion;
 use promql_parser::parser::token::{
@@ -36,22 +37,22 @@ pub(crate) enum Aggregation {
     Bottomk,
 }
 
-/// What has become of the members so far, for each step.
+/// What has become of the members so far, for each step from their first to their last.
 pub(crate) struct RunningFold {
     aggregation: Aggregation,
-    state: FoldState,
+    /// As [`FoldKind`] says. They are separate, so that several steps are added with one instruction.
+    columns: [StepValues; 3],
 }
 
-enum FoldState {
+/// What a fold keeps for each step.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum FoldKind {
     /// The result itself, which is [`ABSENT`] before the first sample.
-    Values(Vec<f64>),
-    /// In separate arrays, so that several steps are added with one instruction.
-    Sums {
-        sums: Vec<f64>,
-        lost: Vec<f64>,
-        counts: Vec<f64>,
-    },
-    Moments(Vec<RunningMoments>),
+    Value,
+    /// The count, the sum, and what rounding has lost of that.
+    Sum,
+    /// The fields of [`RunningMoments`].
+    Moments,
 }
 
 impl Aggregation {
@@ -63,12 +64,27 @@ impl Aggregation {
         }
     }
 
-    /// Returns whether its results for parts of a group give that for the whole.
+    /// Returns whether a [`RunningFold`] computes it. The others need all members at once.
     pub(crate) fn has_partial_results(self) -> bool {
-        matches!(
-            self,
-            Self::Sum | Self::CompensatedSum | Self::Count | Self::Group | Self::Min | Self::Max
-        )
+        !matches!(self, Self::Quantile | Self::Topk | Self::Bottomk)
+    }
+
+    /// Returns how many columns [`RunningFold::into_partial`] gives.
+    pub(crate) fn partial_width(self) -> usize {
+        if self.fold_kind() == FoldKind::Value || self == Self::CompensatedSum { 1 } else { 3 }
+    }
+
+    /// Returns whether a running fold's result may be wrong, because the sum behind a mean has overflowed.
+    pub(crate) fn may_have_overflowed(self, result: &StepValues) -> bool {
+        self == Self::CompensatedAvg && result.stored.iter().any(|mean| mean.is_infinite())
+    }
+
+    fn fold_kind(self) -> FoldKind {
+        match self {
+            Self::CompensatedSum | Self::CompensatedAvg => FoldKind::Sum,
+            Self::Avg | Self::Stddev | Self::Stdvar => FoldKind::Moments,
+            _ => FoldKind::Value,
+        }
     }
 
     /// Returns `None` for those of `aggregate_limit`, and for `count_values`, which takes a string.
@@ -92,16 +108,10 @@ impl Aggregation {
 }
 
 impl RunningFold {
-    /// Returns `None` for an aggregation that needs all members at once.
-    pub(crate) fn new(aggregation: Aggregation, steps: usize) -> Option<Self> {
-        use Aggregation::{Avg, Count, Group, Max, Min, Stddev, Stdvar, Sum};
-        let state = match aggregation {
-            Sum | Count | Group | Min | Max => FoldState::Values(vec![ABSENT; steps]),
-            Aggregation::CompensatedSum => FoldState::sums(steps),
-            Avg | Stddev | Stdvar => FoldState::Moments(vec![RunningMoments::default(); steps]),
-            _ => return None,
-        };
-        Some(Self { aggregation, state })
+    /// `aggregation` must [have partial results](Aggregation::has_partial_results).
+    pub(crate) fn new(aggregation: Aggregation) -> Self {
+        assert!(aggregation.has_partial_results());
+        Self { aggregation, columns: Default::default() }
     }
 
     /// Returns the most bytes that one takes.
@@ -109,30 +119,14 @@ impl RunningFold {
         steps * size_of::<RunningMoments>()
     }
 
-    pub(crate) fn add(&mut self, member: &[f64]) {
-        match &mut self.state {
-            FoldState::Values(results) => {
-                match self.aggregation {
-                    Aggregation::Sum => accumulate(results, member, |sum, value| {
-                        if is_absent(sum) { value } else { sum + value }
-                    }),
-                    Aggregation::Count => accumulate(results, member, |count, _| {
-                        if is_absent(count) { 1.0 } else { count + 1.0 }
-                    }),
-
-                    // Any number replaces a NaN, as in Prometheus. `ABSENT` is a NaN, so this takes the first value too.
-                    Aggregation::Min => accumulate(results, member, |min, value| {
-                        if value < min || min.is_nan() { value } else { min }
-                    }),
-                    Aggregation::Max => accumulate(results, member, |max, value| {
-                        if max < value || max.is_nan() { value } else { max }
-                    }),
-                    _ => accumulate(results, member, |_, _| 1.0),
-                }
-            }
-            FoldState::Sums { sums, lost, counts } => {
+    pub(crate) fn add(&mut self, member: StepSlice<'_>) {
+        match self.aggregation.fold_kind() {
+            FoldKind::Value => self.add_to_values(member),
+            FoldKind::Sum => {
+                let [counts, sums, lost] =
+                    self.columns.each_mut().map(|column| column.cover(member.steps(), 0.0));
                 for (((sum, lost), count), &value) in
-                    sums.iter_mut().zip(lost).zip(counts).zip(member)
+                    sums.iter_mut().zip(lost).zip(counts).zip(member.stored)
                 {
                     // A sum starts at +0, so adding another changes nothing.
                     let [value, weight] = if is_absent(value) { [0.0; 2] } else { [value, 1.0] };
@@ -143,74 +137,178 @@ impl RunningFold {
                 }
             }
             // With the steps in the inner loop, no division has to wait for the result of the one before.
-            FoldState::Moments(by_step) => {
-                let present =
-                    by_step.iter_mut().zip(member).filter(|(_, value)| !is_absent(**value));
-                present.for_each(|(moments, &value)| moments.add(value));
+            FoldKind::Moments => {
+                let [counts, means, squares] =
+                    self.columns.each_mut().map(|column| column.cover(member.steps(), 0.0));
+                for (((n, mean), squares), &value) in
+                    counts.iter_mut().zip(means).zip(squares).zip(member.stored)
+                {
+                    if !is_absent(value) {
+                        let mut moments = RunningMoments { n: *n, mean: *mean, squares: *squares };
+                        moments.add(value);
+                        RunningMoments { n: *n, mean: *mean, squares: *squares } = moments;
+                    }
+                }
             }
         }
     }
 
-    pub(crate) fn finish(self) -> Vec<f64> {
-        let aggregation = self.aggregation;
-        match self.state {
-            FoldState::Values(results) => results,
-            sums @ FoldState::Sums { .. } => sums.map_sums(|_, total, _| total.value()),
-            FoldState::Moments(by_step) => {
-                let result = |step: RunningMoments| match aggregation {
-                    _ if step.n == 0.0 => ABSENT,
-                    Aggregation::Avg => step.mean,
-                    Aggregation::Stddev => (step.squares / step.n).sqrt(),
-                    _ => step.squares / step.n,
-                };
-                Vec::from_iter(by_step.iter().copied().map(result))
-            }
+    /// Returns what [`Self::add_partial`] takes on another broker.
+    pub(crate) fn into_partial(self) -> Vec<StepValues> {
+        if self.aggregation.partial_width() == 1 {
+            vec![self.finish()]
+        } else {
+            self.columns.into()
         }
     }
-}
 
-impl FoldState {
-    fn sums(steps: usize) -> Self {
-        Self::Sums { sums: vec![0.0; steps], lost: vec![0.0; steps], counts: vec![0.0; steps] }
+    /// Adds the members of another fold.
+    pub(crate) fn add_partial(&mut self, partial: &[StepSlice<'_>]) {
+        match *partial {
+            [counts] if self.aggregation == Aggregation::Count => {
+                let add = |sum, count| if is_absent(sum) { count } else { sum + count };
+                accumulate(self.columns[0].cover(counts.steps(), ABSENT), counts.stored, add);
+            }
+            [counts, second, third] => {
+                let kind = self.aggregation.fold_kind();
+                let [own_counts, own_second, own_third] =
+                    self.columns.each_mut().map(|column| column.cover(counts.steps(), 0.0));
+                for (index, step) in counts.steps().enumerate() {
+                    let own = [own_counts[index], own_second[index], own_third[index]];
+                    let other = [counts, second, third].map(|column| column.at(step));
+                    [own_counts[index], own_second[index], own_third[index]] =
+                        if kind == FoldKind::Sum {
+                            join_sums(own, other)
+                        } else {
+                            join_moments(own, other)
+                        };
+                }
+            }
+            _ => partial.iter().for_each(|results| self.add(*results)),
+        }
     }
 
-    /// Returns `finish(step, sum, count)` for each step that has a sample.
-    fn map_sums(self, finish: impl Fn(usize, CompensatedSum, f64) -> f64) -> Vec<f64> {
-        let Self::Sums { sums, lost, counts } = self else { unreachable!("only sums are mapped") };
-        let result = |(step, &count): (usize, &f64)| match count == 0.0 {
-            true => ABSENT,
-            false => finish(step, CompensatedSum { sum: sums[step], lost: lost[step] }, count),
-        };
-        counts.iter().enumerate().map(result).collect()
+    pub(crate) fn finish(self) -> StepValues {
+        let [mut results, second, third] = self.columns;
+        for ((result, second), third) in
+            results.stored.iter_mut().zip(second.stored).zip(third.stored)
+        {
+            let count = *result;
+            let total = CompensatedSum { sum: second, lost: third };
+            *result = match self.aggregation {
+                _ if count == 0.0 => ABSENT,
+                Aggregation::CompensatedSum => total.value(),
+                Aggregation::CompensatedAvg => total.divided_by(count).unwrap_or(total.sum),
+                Aggregation::Avg => second,
+                Aggregation::Stddev => (third / count).sqrt(),
+                _ => third / count,
+            };
+        }
+        results
+    }
+
+    fn add_to_values(&mut self, member: StepSlice<'_>) {
+        let results = self.columns[0].cover(member.steps(), ABSENT);
+        let member = member.stored;
+        match self.aggregation {
+            Aggregation::Sum => {
+                accumulate(
+                    results,
+                    member,
+                    |sum, value| {
+                        if is_absent(sum) { value } else { sum + value }
+                    },
+                )
+            }
+            Aggregation::Count => {
+                accumulate(
+                    results,
+                    member,
+                    |count, _| {
+                        if is_absent(count) { 1.0 } else { count + 1.0 }
+                    },
+                )
+            }
+
+            // Any number replaces a NaN, as in Prometheus. `ABSENT` is a NaN, so this takes the first value too.
+            Aggregation::Min => {
+                accumulate(
+                    results,
+                    member,
+                    |min, value| {
+                        if value < min || min.is_nan() { value } else { min }
+                    },
+                )
+            }
+            Aggregation::Max => {
+                accumulate(
+                    results,
+                    member,
+                    |max, value| {
+                        if max < value || max.is_nan() { value } else { max }
+                    },
+                )
+            }
+            _ => accumulate(results, member, |_, _| 1.0),
+        }
     }
 }
 
 /// Folds the columns of a group's members into one column.
 pub(crate) fn fold(
     aggregation: Aggregation,
-    members: &[&[f64]],
+    members: &[StepSlice<'_>],
     parameter: &[f64],
     meter: &WorkMeter<'_>,
-) -> Result<Vec<f64>, QueryError> {
-    let steps = step_count(members);
-    let mut running = match aggregation {
-        Aggregation::Quantile => return quantiles(members, parameter, meter),
-        Aggregation::CompensatedAvg => RunningFold { aggregation, state: FoldState::sums(steps) },
-        _ => RunningFold::new(aggregation, steps)
-            .ok_or(QueryError::Internal("topk and bottomk select series, they do not fold them"))?,
-    };
-    for member in members {
-        meter.spend(steps)?;
-        running.add(member);
+) -> Result<StepValues, QueryError> {
+    if aggregation == Aggregation::Quantile {
+        return quantiles(members, parameter, meter);
     }
-    if aggregation != Aggregation::CompensatedAvg {
-        return Ok(running.finish());
+    if !aggregation.has_partial_results() {
+        return Err(QueryError::Internal("topk and bottomk select series, they do not fold them"));
     }
 
+    let mut running = RunningFold::new(aggregation);
+    for member in members {
+        meter.spend(member.stored.len())?;
+        running.add(*member);
+    }
+    let mut result = running.finish();
+
     // Where the sum has overflowed, the mean is found from the members again.
-    Ok(running.state.map_sums(|step, total, count| {
-        total.divided_by(count).unwrap_or_else(|| mean(&Vec::from_iter(at_step(members, step))))
-    }))
+    if aggregation == Aggregation::CompensatedAvg {
+        for (step, value) in result.samples_mut().filter(|(_, value)| !value.is_finite()) {
+            meter.spend(members.len())?;
+            *value = mean(&at_step(members, step));
+        }
+    }
+    Ok(result)
+}
+
+fn join_sums(
+    [count, sum, lost]: [f64; 3],
+    [other_count, other_sum, other_lost]: [f64; 3],
+) -> [f64; 3] {
+    let total =
+        CompensatedSum { sum, lost }.plus(CompensatedSum { sum: other_sum, lost: other_lost });
+    [count + other_count, total.sum, total.lost]
+}
+
+/// Combines the moments of two sets of values, by the formula of Chan, Golub and LeVeque.
+fn join_moments(own: [f64; 3], other: [f64; 3]) -> [f64; 3] {
+    let [count, mean, squares] = own;
+    let [other_count, other_mean, other_squares] = other;
+    if count == 0.0 || other_count == 0.0 {
+        return if count == 0.0 { other } else { own };
+    }
+
+    let total = count + other_count;
+    if !mean.is_finite() || !other_mean.is_finite() {
+        return [total, mean + other_mean, f64::NAN];
+    }
+    let share = other_count / total;
+    let between = (other_mean - mean).powi(2) * count * share;
+    [total, mean + (other_mean * share - mean * share), squares + other_squares + between]
 }
 
 /// Applies `combine(result so far, value)` to every sample. It has no branch, so that it compiles to vector instructions.
@@ -222,25 +320,28 @@ fn accumulate(results: &mut [f64], member: &[f64], combine: impl Fn(f64, f64) ->
 }
 
 fn quantiles(
-    members: &[&[f64]],
+    members: &[StepSlice<'_>],
     phi_by_step: &[f64],
     meter: &WorkMeter<'_>,
-) -> Result<Vec<f64>, QueryError> {
-    let steps = step_count(members);
-    let mut out = Vec::with_capacity(steps);
+) -> Result<StepValues, QueryError> {
+    let steps = spanning(members.iter().map(|member| member.steps()));
+    let mut out = StepValues { first_step: steps.start, stored: Vec::with_capacity(steps.len()) };
 
-    // A quantile needs all values of a step at once, so this reads across the columns.
-    for step in 0..steps {
-        meter.spend(members.len())?;
-        let mut present: Vec<f64> = at_step(members, step).collect();
+    // A quantile needs all values of a step at once, so this reads across the columns of the members that exist then.
+    let mut waiting = members.to_vec();
+    waiting.sort_by_key(|member| member.first_step);
+    let mut waiting = waiting.into_iter().peekable();
+    let mut alive = Vec::new();
+    for step in steps {
+        alive.extend(std::iter::from_fn(|| waiting.next_if(|member| member.first_step <= step)));
+        alive.retain(|member| step < member.steps().end);
+        meter.spend(alive.len())?;
+
+        let mut present = at_step(&alive, step);
         let phi = phi_by_step.get(step).copied().unwrap_or(f64::NAN);
-        out.push(if present.is_empty() { ABSENT } else { quantile(phi, &mut present) });
+        out.stored.push(if present.is_empty() { ABSENT } else { quantile(phi, &mut present) });
     }
     Ok(out)
-}
-
-fn step_count(members: &[&[f64]]) -> usize {
-    members.first().map_or(0, |values| values.len())
 }
 
 /// The state of Welford's recurrence for the values of one step.
@@ -275,9 +376,6 @@ fn is_infinity_of_same_sign(a: f64, b: f64) -> bool {
     b.is_infinite() && (0.0 < a) == (0.0 < b)
 }
 
-fn at_step(members: &[&[f64]], step: usize) -> impl Iterator<Item = f64> {
-    members
-        .iter()
-        .filter_map(move |values| values.get(step).copied())
-        .filter(|value| !is_absent(*value))
+fn at_step(members: &[StepSlice<'_>], step: usize) -> Vec<f64> {
+    members.iter().map(|member| member.at(step)).filter(|value| !is_absent(*value)).collect()
 }

@@ -185,21 +185,16 @@ fn clamp_max(value: f64, [max]: [f64; 1]) -> f64 {
 
 /// `scalar(v)`: the sample of a step that has exactly one, and otherwise NaN.
 fn scalar(call: &FunctionCall<'_>) -> Result<ExpressionValue, QueryError> {
-    let vector = call.vector(0)?;
-
-    let only_sample = |step: usize| {
-        let values = vector.iter().filter_map(|series| series.values.get(step).copied());
-        let mut present = values.filter(|value| !is_absent(*value));
-        match (present.next(), present.next()) {
-            (Some(value), None) => value,
-            _ => f64::NAN,
-        }
-    };
-    Ok(ExpressionValue::Scalar((0..call.steps.count).map(only_sample).collect()))
+    let mut by_step = vec![ABSENT; call.steps.count];
+    for (step, value) in call.vector(0)?.iter().flat_map(|series| series.values.samples()) {
+        by_step[step] = if is_absent(by_step[step]) { value } else { f64::NAN };
+    }
+    by_step.iter_mut().filter(|value| is_absent(**value)).for_each(|value| *value = f64::NAN);
+    Ok(ExpressionValue::Scalar(by_step))
 }
 
 fn vector(call: &FunctionCall<'_>) -> Result<ExpressionValue, QueryError> {
-    let series = StepSeries { labels: SeriesLabels::default(), values: call.scalar(0)? };
+    let series = StepSeries { labels: SeriesLabels::default(), values: call.scalar(0)?.into() };
     Ok(ExpressionValue::Vector(vec![series]))
 }
 
@@ -233,10 +228,8 @@ fn sort(
 fn histogram_quantile(call: &FunctionCall<'_>) -> Result<ExpressionValue, QueryError> {
     let phi = call.scalar(0)?;
     call.evaluation.annotate_quantile(&phi);
-    let buckets = match call.histograms(1, |it, step| native::quantile(it, phi[step]))? {
-        HistogramOperand::Computed(vector) => return Ok(ExpressionValue::Vector(vector)),
-        HistogramOperand::Floats(buckets) => buckets,
-    };
+    let HistogramOperand { mut computed, floats: buckets } =
+        call.histograms(1, |it, step| native::quantile(it, phi[step]))?;
 
     call.evaluation.annotate_buckets(&buckets);
     let quantiles = histogram::quantiles(&phi, &buckets);
@@ -246,7 +239,8 @@ fn histogram_quantile(call: &FunctionCall<'_>) -> Result<ExpressionValue, QueryE
              higher count was used. Were histograms with different bounds summed?",
         );
     }
-    Ok(ExpressionValue::Vector(quantiles.vector))
+    computed.extend(quantiles.vector);
+    Ok(ExpressionValue::Vector(computed))
 }
 
 /// `histogram_fraction(lower, upper, v)`
@@ -254,15 +248,12 @@ fn histogram_fraction(call: &FunctionCall<'_>) -> Result<ExpressionValue, QueryE
     let ranges = Vec::from_iter(
         call.scalar(0)?.into_iter().zip(call.scalar(1)?).map(|(lower, upper)| lower..upper),
     );
-    Ok(ExpressionValue::Vector(
-        match call.histograms(2, |it, step| native::fraction(it, &ranges[step]))? {
-            HistogramOperand::Computed(vector) => vector,
-            HistogramOperand::Floats(buckets) => {
-                call.evaluation.annotate_buckets(&buckets);
-                histogram::fractions(&ranges, &buckets)
-            }
-        },
-    ))
+    let HistogramOperand { mut computed, floats: buckets } =
+        call.histograms(2, |it, step| native::fraction(it, &ranges[step]))?;
+
+    call.evaluation.annotate_buckets(&buckets);
+    computed.extend(histogram::fractions(&ranges, &buckets));
+    Ok(ExpressionValue::Vector(computed))
 }
 
 /// `label_replace(v, destination, replacement, source, regex)`

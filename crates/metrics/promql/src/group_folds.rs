@@ -3,17 +3,15 @@
 //! Sums round by their order. So series are queued in order, by one thread at a time, which costs little. Any thread then
 //! takes a group and adds what waits for it.
 
-use crate::error::QueryError;
 use crate::fold::{Aggregation, RunningFold};
-use crate::memory::QueryMemory;
-use std::collections::VecDeque;
+use crate::memory::{HeldBytes, QueryMemory};
+use crate::step_values::StepValues;
 use std::sync::Mutex;
 use strobe_wire::sync::lock;
 
 /// The groups of one aggregation.
 pub(crate) struct GroupFolds<'a> {
     aggregation: Aggregation,
-    step_count: usize,
     memory: &'a QueryMemory,
     /// `None` for a group without a series.
     folds: Vec<Mutex<Option<RunningFold>>>,
@@ -21,8 +19,7 @@ pub(crate) struct GroupFolds<'a> {
 }
 
 struct GroupQueues {
-    /// `None` for a group without a series.
-    by_group: Vec<Option<VecDeque<Vec<f64>>>>,
+    by_group: Vec<Vec<StepValues>>,
     /// The groups for which something may wait.
     ready: Vec<usize>,
 }
@@ -32,27 +29,23 @@ impl<'a> GroupFolds<'a> {
     pub(crate) fn new(
         aggregation: Aggregation,
         group_count: usize,
-        step_count: usize,
         memory: &'a QueryMemory,
     ) -> Self {
         let folds = (0..group_count).map(|_| Mutex::default()).collect();
         let queues =
-            Mutex::new(GroupQueues { by_group: vec![None; group_count], ready: Vec::new() });
-        Self { aggregation, step_count, memory, folds, queues }
+            Mutex::new(GroupQueues { by_group: vec![Vec::new(); group_count], ready: Vec::new() });
+        Self { aggregation, memory, folds, queues }
     }
 
-    /// Queues a series, whose values have been charged.
-    pub(crate) fn queue(&self, group: usize, values: Vec<f64>) -> Result<(), QueryError> {
+    /// Queues series by their groups. Their values have been charged.
+    pub(crate) fn queue(&self, members: impl Iterator<Item = (usize, StepValues)>) {
         let GroupQueues { by_group, ready } = &mut *lock(&self.queues);
-        if by_group[group].is_none() {
-            self.memory.charge(RunningFold::bytes_for(self.step_count))?;
+        for (group, values) in members {
+            if by_group[group].is_empty() {
+                ready.push(group);
+            }
+            by_group[group].push(values);
         }
-        let queue = by_group[group].get_or_insert_default();
-        if queue.is_empty() {
-            ready.push(group);
-        }
-        queue.push_back(values);
-        Ok(())
     }
 
     /// Adds all that is queued, and frees it.
@@ -61,19 +54,15 @@ impl<'a> GroupFolds<'a> {
         while let Some(group) = next() {
             // The queue is taken under the group's lock, so no other thread can add later series first.
             let mut fold = lock(&self.folds[group]);
-            let queued = lock(&self.queues).by_group[group].replace(VecDeque::new());
-            if fold.is_none() {
-                *fold = RunningFold::new(self.aggregation, self.step_count);
-            }
-            for values in queued.into_iter().flatten() {
-                fold.iter_mut().for_each(|fold| fold.add(&values));
-                self.memory.release(size_of_val(&values[..]));
-            }
+            let queued = std::mem::take(&mut lock(&self.queues).by_group[group]);
+            let fold = fold.get_or_insert_with(|| RunningFold::new(self.aggregation));
+            queued.iter().for_each(|values| fold.add(values.as_slice()));
+            self.memory.release(queued.iter().map(StepValues::bytes).sum());
         }
     }
 
-    /// Returns each group's values.
-    pub(crate) fn finish(self) -> Vec<Option<Vec<f64>>> {
-        self.folds.iter().map(|fold| lock(fold).take().map(RunningFold::finish)).collect()
+    /// Returns each group's fold, or `None` if it has had no series.
+    pub(crate) fn finish(self) -> impl Iterator<Item = Option<RunningFold>> + use<> {
+        self.folds.into_iter().map(|fold| lock(&fold).take())
     }
 }

@@ -1,6 +1,7 @@
 //! Quantiles and fractions of classic histograms, whose buckets are series with an `le` label.
 
 use crate::native_histograms::fraction;
+use crate::step_values::{StepValues, spanning};
 use crate::value::{ABSENT, SeriesLabels, StepSeries, Vector, drop_empty, is_absent};
 use std::collections::HashMap;
 use std::ops::Range;
@@ -22,7 +23,7 @@ struct ClassicHistogram<'a> {
 
 struct BucketSeries<'a> {
     upper_bound: f64,
-    counts_by_step: &'a [f64],
+    counts_by_step: &'a StepValues,
 }
 
 /// One bucket at one step. Its count includes those of all lower buckets.
@@ -41,6 +42,12 @@ pub(crate) struct BucketQuantile {
     pub(crate) is_falling: bool,
 }
 
+impl ClassicHistogram<'_> {
+    fn steps(&self) -> Range<usize> {
+        spanning(self.buckets.iter().map(|bucket| bucket.counts_by_step.steps()))
+    }
+}
+
 /// Computes the φ-quantile of every histogram in `vector`. `phi` has one value for each step.
 #[must_use]
 pub(crate) fn quantiles(phi: &[f64], vector: &Vector) -> HistogramQuantiles {
@@ -49,17 +56,17 @@ pub(crate) fn quantiles(phi: &[f64], vector: &Vector) -> HistogramQuantiles {
     let mut is_falling = false;
 
     for histogram in histograms {
-        let values = phi.iter().enumerate().map(|(step, &phi)| {
+        let values = StepValues::from_fn(histogram.steps(), |step| {
             // A bucket's series may be absent at some steps, so each step has its own set of buckets.
             let mut buckets = buckets_at(&histogram, step);
             if buckets.is_empty() {
                 return ABSENT;
             }
-            let quantile = bucket_quantile(phi, &mut buckets);
+            let quantile = bucket_quantile(phi[step], &mut buckets);
             is_falling |= quantile.is_falling;
             quantile.value
         });
-        out.push(StepSeries { values: values.collect(), labels: histogram.labels });
+        out.push(StepSeries { values, labels: histogram.labels });
     }
     HistogramQuantiles { vector: drop_empty(out), is_falling }
 }
@@ -67,11 +74,10 @@ pub(crate) fn quantiles(phi: &[f64], vector: &Vector) -> HistogramQuantiles {
 /// Estimates the share of every histogram's observations that lie in a range. There is one range for each step.
 pub(crate) fn fractions(ranges: &[Range<f64>], vector: &Vector) -> Vector {
     let series = group_histograms(vector).into_iter().map(|histogram| {
-        let values = ranges
-            .iter()
-            .enumerate()
-            .map(|(step, range)| bucket_fraction(range, buckets_at(&histogram, step)));
-        StepSeries { values: values.collect(), labels: histogram.labels }
+        let values = StepValues::from_fn(histogram.steps(), |step| {
+            bucket_fraction(&ranges[step], buckets_at(&histogram, step))
+        });
+        StepSeries { values, labels: histogram.labels }
     });
     drop_empty(series.collect())
 }
@@ -124,7 +130,7 @@ fn group_histograms(vector: &Vector) -> Vec<ClassicHistogram<'_>> {
 
 fn buckets_at(histogram: &ClassicHistogram<'_>, step: usize) -> Vec<CumulativeBucket> {
     let present = histogram.buckets.iter().filter_map(|series| {
-        let count = *series.counts_by_step.get(step)?;
+        let count = series.counts_by_step.at(step);
         (!is_absent(count)).then_some(CumulativeBucket { upper_bound: series.upper_bound, count })
     });
     let mut buckets = Vec::with_capacity(histogram.buckets.len());

@@ -4,8 +4,9 @@ use crate::call_arguments::FunctionCall;
 use crate::error::QueryError;
 use crate::memory::HeldBytes;
 use crate::reduce::StepReducer;
+use crate::step_values::StepValues;
 use crate::syntax::{matchers, operands};
-use crate::value::{ABSENT, ExpressionValue, NAME, SeriesLabels, StepSeries, Vector, is_absent};
+use crate::value::{ExpressionValue, NAME, SeriesLabels, StepSeries, Vector, is_absent};
 use promql_parser::parser::{Expr, VectorSelector};
 use std::collections::{BTreeMap, HashMap};
 use strobe_store::{CompiledMatcher, LabelMatcher};
@@ -35,12 +36,10 @@ pub(crate) fn info(call: &FunctionCall<'_>) -> Result<ExpressionValue, QueryErro
 
         // The labels can change from step to step.
         let candidates = by_target.get(&target(&series.labels)).map_or(&[][..], Vec::as_slice);
-        call.evaluation.meter.spend(series.values.len() * (1 + candidates.len()))?;
-        let mut by_infos: BTreeMap<Vec<usize>, Vec<f64>> = BTreeMap::new();
-        for (step, &value) in series.values.iter().enumerate().filter(|it| !is_absent(*it.1)) {
-            by_infos
-                .entry(newest(&infos, candidates, step)?)
-                .or_insert_with(|| vec![ABSENT; call.steps.count])[step] = value;
+        call.evaluation.meter.spend(series.values.stored.len() * (1 + candidates.len()))?;
+        let mut by_infos: BTreeMap<Vec<usize>, StepValues> = BTreeMap::new();
+        for (step, value) in series.values.samples() {
+            *by_infos.entry(newest(&infos, candidates, step)?).or_default().slot(step) = value;
         }
         for (chosen, values) in by_infos.into_iter().filter(|it| is_optional || !it.0.is_empty()) {
             let labels =
@@ -89,7 +88,7 @@ fn target(labels: &SeriesLabels) -> [&str; 2] {
 
 /// Returns the series of each info metric that has the newest sample. `infos` is sorted, and its values are times.
 fn newest(infos: &Vector, candidates: &[usize], step: usize) -> Result<Vec<usize>, QueryError> {
-    let time = |index: usize| infos[index].values[step];
+    let time = |index: usize| infos[index].values.at(step);
     let metric = |index: usize| infos[index].labels.value(NAME);
     let mut present = Vec::from_iter(candidates.iter().copied().filter(|it| !is_absent(time(*it))));
     present.sort_by(|a, b| metric(*a).cmp(metric(*b)).then(time(*b).total_cmp(&time(*a))));

@@ -23,6 +23,8 @@ mod overlay;
 mod peers;
 mod scope;
 mod scope_text;
+mod series_labels;
+mod step_values;
 mod value;
 mod version;
 
@@ -47,6 +49,9 @@ mod fold;
 mod group_folds;
 #[doc(hidden)]
 pub mod operators;
+mod runs;
+mod step_invariance;
+mod subquery;
 
 // The two tables of functions, and what their entries compute with.
 mod absent;
@@ -66,6 +71,7 @@ mod windows;
 // Reading the store.
 mod aggregate_scan;
 mod equal_series;
+mod label_lists;
 mod overlay_scan;
 mod pieces;
 mod pushdown;
@@ -99,12 +105,13 @@ pub use overlay::SeriesOverlay;
 pub use parse::{parse, selector};
 pub use peers::{PeerSelection, PeerSelectionResult, PeerSelector, PeerStores};
 pub use scope::LabelScope;
+pub use series_labels::SeriesLabels;
 #[doc(hidden)]
 pub use shortage::MemoryShortage;
 pub use standing::StandingQuery;
 #[doc(hidden)]
 pub use syntax::operands;
-pub use value::{NAME, RawSeries, Sample, SeriesLabels, number};
+pub use value::{NAME, RawSeries, Sample, number};
 #[doc(hidden)]
 pub use {
     annotations::is_warning,

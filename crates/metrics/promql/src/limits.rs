@@ -11,7 +11,7 @@ pub struct QueryLimits {
     pub series_max: usize,
     /// Samples scanned in all.
     pub samples_max: u64,
-    /// Series × steps that one (sub)expression holds: 8 bytes each.
+    /// Points of a result, and values that one (sub)expression holds at once: 8 bytes each.
     pub values_max: usize,
     /// Total bytes that the query holds at once.
     pub memory_max: usize,
@@ -40,6 +40,12 @@ impl QueryLimits {
     /// twice what 1,000 different rules over 1,000 hosts need.
     pub(crate) fn standing_bytes_max(&self) -> usize {
         self.memory_max.saturating_mul(2)
+    }
+
+    /// Returns how many values a vector may have before its steps are evaluated in runs. An operator holds three
+    /// vectors, beside the answer so far. A single step of a selector always fits.
+    pub(crate) fn run_values_max(&self) -> usize {
+        (self.memory_max / 8 / size_of::<f64>()).max(self.series_max).min(self.values_max)
     }
 
     /// Returns what the cached results of range queries may take together.

@@ -13,7 +13,8 @@
 //! The count is approximate: lengths are not rounded up to the allocator's size classes.
 
 use crate::error::{QueryError, saturating_u64};
-use crate::value::{ExpressionValue, SeriesLabels, StepSeries};
+use crate::step_values::StepValues;
+use crate::value::{ExpressionValue, RawSeries, SeriesLabels, StepSeries};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -93,13 +94,25 @@ impl QueryMemory {
 
 impl HeldBytes for SeriesLabels {
     fn bytes(&self) -> usize {
-        self.iter().len() * LABEL_BYTES
+        size_of::<Self>() + self.packed().len()
     }
 }
 
 impl HeldBytes for StepSeries {
     fn bytes(&self) -> usize {
-        size_of::<Self>() + self.labels.bytes() + size_of_val(&self.values[..])
+        size_of::<Self>() + self.labels.bytes() + self.values.bytes()
+    }
+}
+
+impl HeldBytes for StepValues {
+    fn bytes(&self) -> usize {
+        size_of_val(&self.stored[..])
+    }
+}
+
+impl HeldBytes for RawSeries {
+    fn bytes(&self) -> usize {
+        size_of::<Self>() + self.labels.bytes() + 2 * size_of_val(&self.values[..])
     }
 }
 
@@ -112,9 +125,6 @@ impl HeldBytes for ExpressionValue {
         }
     }
 }
-
-/// A name and a value of up to 24 bytes, each in its own allocation.
-const LABEL_BYTES: usize = 2 * (size_of::<String>() + 32);
 
 #[cfg(test)]
 mod tests {

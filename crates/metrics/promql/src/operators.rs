@@ -13,6 +13,7 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 
 pub use crate::statistics::quantile;
+pub use crate::step_values::StepValues;
 pub use crate::value::{ABSENT, ExpressionValue, StepSeries, count, is_absent};
 
 /// Applies operators within a deadline and a memory budget.
@@ -110,7 +111,7 @@ impl LabelReplacement<'_> {
 /// Sorts series by value. NaN comes last in either direction.
 pub fn sort_by_value(vector: &mut [StepSeries], compare: impl Fn(&f64, &f64) -> Ordering) {
     // The order shows only in the result of an instant query, which has a single step.
-    let first = |series: &StepSeries| series.values.first().copied().unwrap_or(ABSENT);
+    let first = |series: &StepSeries| series.values.at(0);
     vector.sort_by(|a, b| {
         let (a, b) = (first(a), first(b));
         match (a.is_nan(), b.is_nan()) {

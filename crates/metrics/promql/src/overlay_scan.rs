@@ -39,16 +39,18 @@ impl Evaluation<'_> {
         self.notes.forbid_caching();
 
         let mut found = Vector::new();
+        let mut value_count = 0;
         let mut bounds = WindowBounds::default();
         overlay.scan(&syntax::matchers(selector)?, range, |slice| {
             if let Some(values) =
                 leaf.reduce_stored(slice.times, slice.values, &self.meter, &mut bounds)?
             {
+                value_count += values.stored.len();
                 let series = StepSeries { labels: slice.labels.clone(), values };
                 self.meter.memory.charge(series.bytes())?;
                 found.push(series);
             }
-            self.meter.check_vector_size(found.len(), leaf.timing.steps.count)
+            self.meter.check_vector_size(value_count)
         })?;
         found.sort_by(|a, b| a.labels.cmp(&b.labels));
         Ok(Some(found))

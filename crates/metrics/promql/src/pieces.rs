@@ -9,14 +9,14 @@
 
 use crate::context::Evaluation;
 use crate::error::QueryError;
-use crate::memory::HeldBytes;
+use crate::pushdown::PartialAggregation;
 use crate::read_plan::{ReadPlan, Tier, TierChoice};
 use crate::reduce::LeafReduction;
+use crate::runs::EvaluatedRun;
 use crate::selector::{HistogramParts, Selection};
-use crate::value::{ABSENT, SeriesLabels, StepSeries, Vector};
-use std::collections::BTreeMap;
+use crate::value::{Vector, value_count};
 use std::ops::Range;
-use strobe_store::{LabelMatcher, SelectedPart, WholeFrom};
+use strobe_store::{LabelMatcher, SelectedPart, StoreError, WholeFrom};
 
 /// Some steps of a leaf, and the series that are selected for them.
 pub(crate) struct LeafPiece {
@@ -28,50 +28,73 @@ pub(crate) struct LeafPiece {
     pub(crate) parts: Vec<SelectedPart>,
 }
 
+impl LeafPiece {
+    /// Returns for each series of a part about which of the piece's steps it will have.
+    pub(crate) fn steps_of_series(
+        &self,
+        part: &SelectedPart,
+    ) -> impl Iterator<Item = Range<usize>> {
+        part.spans().map(|span| self.leaf.steps_seeing(span))
+    }
+}
+
 impl Evaluation<'_> {
-    /// Has `compute` make a vector, sorted by labels, of each piece of a leaf, and joins those.
+    /// Has `compute` make a vector, sorted by labels, of each piece of a leaf, and joins those. Where each broker can
+    /// compute its own series, or its share of `grouping`, it does so instead.
     pub(crate) fn join_pieces(
         &self,
         matchers: &[LabelMatcher],
         leaf: &LeafReduction,
+        grouping: Option<&PartialAggregation>,
         mut compute: impl FnMut(&LeafPiece) -> Result<Vector, QueryError>,
     ) -> Result<Vector, QueryError> {
         let step_count = leaf.timing.steps.count;
-        let mut held = self.meter.memory.held();
-        let mut whole = None;
-        let mut joined: BTreeMap<SeriesLabels, Vec<f64>> = BTreeMap::new();
-
-        self.each_piece(matchers, leaf, HistogramParts::Refused, &mut |piece| {
-            let vector = compute(&piece)?;
-            if piece.steps.len() == step_count {
-                whole = Some(vector);
+        let held = self.meter.memory.held();
+        let mut joined = Vector::new();
+        let mut join = |steps: Range<usize>, vector: Vector| {
+            if steps.len() == step_count {
+                joined = vector;
                 return Ok(());
             }
 
-            for StepSeries { labels, values } in vector {
-                self.meter.check_vector_size(joined.len(), step_count)?;
-                let all = joined.entry(labels).or_insert_with_key(|labels| {
-                    held +=
-                        size_of::<StepSeries>() + labels.bytes() + step_count * size_of::<f64>();
-                    vec![ABSENT; step_count]
-                });
-                all[piece.steps.clone()].copy_from_slice(&values);
-                self.meter.memory.settle(held, 0)?;
-            }
-
             // What the peers have sent and the buffers of the scan are freed with the piece.
-            self.meter.memory.settle(held, 0)
-        })?;
+            self.join_run(&mut joined, EvaluatedRun { steps, vector }, held)?;
+            self.meter.check_vector_size(value_count(&joined))
+        };
 
-        let series = joined.into_iter().map(|(labels, values)| StepSeries { labels, values });
-        Ok(whole.unwrap_or_else(|| series.collect()))
+        // Raw samples are the newest, so this goes back from the last step.
+        let mut rest = 0..step_count;
+        while self.may_push_down(leaf)
+            && let Some(steps) = self.last_raw_piece(leaf, rest.end)
+        {
+            let samples_max = self.samples_for_piece(rest.len().div_ceil(steps.len()));
+            let scanned = self.samples_scanned();
+            let Some(vector) =
+                self.push_down(matchers, &leaf.with_steps(steps.clone()), grouping.cloned())?
+            else {
+                break;
+            };
+            rest.end = steps.start;
+            join(steps, vector)?;
+
+            let is_rest_raw = !rest.is_empty() && self.last_raw_piece(leaf, 1).is_some();
+            if is_rest_raw && self.samples_scanned() - scanned > samples_max {
+                return Err(StoreError::SamplesMax { max: self.limits.samples_max }.into());
+            }
+        }
+
+        self.each_piece(matchers, leaf, rest, HistogramParts::Refused, &mut |piece| {
+            join(piece.steps.clone(), compute(&piece)?)
+        })?;
+        Ok(joined)
     }
 
-    /// Selects the series of each piece of a leaf, and calls `visit` with them. The pieces come in any order.
+    /// Selects the series of each piece of these steps, and calls `visit` with them. The pieces come in any order.
     pub(crate) fn each_piece(
         &self,
         matchers: &[LabelMatcher],
         leaf: &LeafReduction,
+        steps: Range<usize>,
         histograms: HistogramParts,
         visit: &mut dyn FnMut(LeafPiece) -> Result<(), QueryError>,
     ) -> Result<(), QueryError> {
@@ -79,7 +102,7 @@ impl Evaluation<'_> {
         let mut whole_from = self.store.levels_from(leaf.time_range(), None);
         let start_of = |step| leaf.timing.reference_ms(step).saturating_sub(leaf.back_ms());
 
-        let mut pending = Vec::from([Range { start: 0, end: leaf.timing.steps.count }]);
+        let mut pending = vec![steps];
         while let Some(rest) = pending.pop() {
             if rest.is_empty() {
                 continue;
@@ -119,16 +142,18 @@ impl Evaluation<'_> {
         Ok(())
     }
 
-    /// Returns whether all steps of a leaf are one piece of raw samples, as far as this store can tell.
-    pub(crate) fn is_one_raw_piece(&self, leaf: &LeafReduction) -> bool {
-        let range = leaf.time_range();
-        let whole_from = self.store.levels_from(range, None);
+    /// Returns the piece of raw samples that ends before the step `end`, as far as this store can tell.
+    fn last_raw_piece(&self, leaf: &LeafReduction, end: usize) -> Option<Range<usize>> {
+        let start_of = |step| leaf.timing.reference_ms(step).saturating_sub(leaf.back_ms());
+        let last_start_ms = start_of(end.checked_sub(1)?);
+        let whole_from = self.store.levels_from(leaf.time_range(), None);
         let choice = self.budget.choice_for(leaf, self.options);
-        let is_raw = |start_ms| choice.tier_at(start_ms, whole_from) == Tier::Raw;
 
-        let last_start_ms = range.end_ms.saturating_sub(leaf.back_ms());
-        let is_short = last_start_ms.saturating_sub(range.start_ms) <= raw_span_ms(leaf);
-        is_short && is_raw(range.start_ms) && is_raw(last_start_ms)
+        let is_in_piece = |step: &usize| {
+            let is_near = last_start_ms.saturating_sub(start_of(*step)) <= raw_span_ms(leaf);
+            is_near && choice.tier_at(start_of(*step), whole_from) == Tier::Raw
+        };
+        Some((0..end).rev().take_while(is_in_piece).last()?..end)
     }
 
     /// Returns how many samples the first of so many pieces may have. Beyond that, the others would most likely exceed

@@ -8,8 +8,9 @@ use crate::deadline::WorkMeter;
 use crate::error::QueryError;
 use crate::options::ReadOptions;
 use crate::range_functions::RollupUse;
-use crate::reduce::{LeafReduction, StepReducer, unless_all_absent};
+use crate::reduce::{LeafReduction, StepReducer};
 use crate::rollups::{RollupWindow, RowTimeline};
+use crate::step_values::StepValues;
 use crate::summaries::SummaryUse;
 use crate::value::{ABSENT, is_absent, seconds};
 use crate::windows::WindowBounds;
@@ -132,11 +133,12 @@ impl ScannedColumn<'_> {
         leaf: &LeafReduction,
         meter: &WorkMeter<'_>,
         bounds: &mut WindowBounds,
-    ) -> Result<Option<Vec<f64>>, QueryError> {
+    ) -> Result<Option<StepValues>, QueryError> {
         match self {
             Self::Samples(times, values) => leaf.reduce_stored(times, values, meter, bounds),
             Self::RollupRows(rows, step_ms) => {
-                reduce_rows(&RowTimeline::new(rows, step_ms), leaf, meter).map(unless_all_absent)
+                let values = reduce_rows(&RowTimeline::new(rows, step_ms), leaf, meter)?;
+                Ok(Some(values).filter(StepValues::has_samples))
             }
         }
     }
@@ -209,11 +211,13 @@ fn reduce_rows(
     timeline: &RowTimeline,
     leaf: &LeafReduction,
     meter: &WorkMeter<'_>,
-) -> Result<Vec<f64>, QueryError> {
-    let mut values = Vec::with_capacity(leaf.timing.steps.count);
-    meter.spend(timeline.rows.len() + leaf.timing.steps.count)?;
+) -> Result<StepValues, QueryError> {
+    let steps = timeline.span().map_or(0..0, |span| leaf.steps_seeing(span));
+    let mut values =
+        StepValues { first_step: steps.start, stored: Vec::with_capacity(steps.len()) };
+    meter.spend(timeline.rows.len() + steps.len())?;
 
-    for step in 0..leaf.timing.steps.count {
+    for step in steps {
         let newest = || timeline.newest(&leaf.empty_window(step));
         let value = match &leaf.reducer {
             StepReducer::Newest => newest().map(|slice| slice.row.held_value(slice.last)),
@@ -230,7 +234,7 @@ fn reduce_rows(
                 }
             }
         };
-        values.push(value.unwrap_or(ABSENT));
+        values.stored.push(value.unwrap_or(ABSENT));
     }
     Ok(values)
 }

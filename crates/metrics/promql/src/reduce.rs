@@ -6,7 +6,8 @@
 use crate::deadline::WorkMeter;
 use crate::error::QueryError;
 use crate::range_functions::RangeFunction;
-use crate::value::{ABSENT, StepGrid, is_absent, seconds};
+use crate::step_values::StepValues;
+use crate::value::{ABSENT, is_absent, seconds};
 use crate::windows::{LeafTiming, SampleWindow, SeriesWindows, WindowBounds};
 use std::ops::Range;
 use strobe_store::TimeRange;
@@ -54,10 +55,26 @@ impl LeafReduction {
         }
     }
 
+    /// Returns the steps that can see a sample of this time.
+    pub(crate) fn steps_seeing(&self, span: TimeRange) -> Range<usize> {
+        let LeafTiming { steps, at_ms, .. } = self.timing;
+        if at_ms.is_some() || steps.count <= 1 {
+            return 0..steps.count;
+        }
+
+        let first_ms = self.timing.reference_ms(0);
+        let count_through = |ms: i64| match ms.saturating_sub(first_ms) {
+            ..0 => 0,
+            since_ms => usize::try_from(since_ms / steps.step_ms)
+                .map_or(steps.count, |last| last.min(steps.count - 1) + 1),
+        };
+        let end = count_through(span.end_ms.saturating_add(self.back_ms()));
+        count_through(span.start_ms.saturating_sub(1)).min(end)..end
+    }
+
     /// Returns the same leaf with only some of its steps.
     pub(crate) fn with_steps(&self, steps: Range<usize>) -> Self {
-        let all = self.timing.steps;
-        let grid = StepGrid { start_ms: all.at(steps.start), count: steps.len(), ..all };
+        let grid = self.timing.steps.part(steps.clone());
         let reducer = match self.reducer {
             StepReducer::Newest => StepReducer::Newest,
             StepReducer::NewestTime => StepReducer::NewestTime,
@@ -92,23 +109,34 @@ impl LeafReduction {
         }
     }
 
-    /// Like [`Self::reduce`], for samples from the store, which may have stale markers among them.
+    /// Like [`Self::reduce`], for only the steps that can see these samples. There may be stale markers among them.
     pub(crate) fn reduce_stored(
         &self,
         times: &[i64],
         values: &[f64],
         meter: &WorkMeter<'_>,
         bounds: &mut WindowBounds,
-    ) -> Result<Option<Vec<f64>>, QueryError> {
+    ) -> Result<Option<StepValues>, QueryError> {
         // An instant selector has to see the markers, since they end a series, but a window must not.
-        // Most columns have none, and are not copied.
-        let is_window = matches!(self.reducer, StepReducer::Window { .. });
-        if is_window && values.iter().fold(false, |any, value| any | is_absent(*value)) {
-            let clean = without_stale(times, values);
-            return self.reduce(&clean.times, &clean.values, meter, bounds);
+        // Most columns have none, or one at their end, and are not copied.
+        if matches!(self.reducer, StepReducer::Window { .. }) {
+            let count =
+                values.iter().rposition(|value| !is_absent(*value)).map_or(0, |last| last + 1);
+            if count < values.len() {
+                return self.reduce_stored(&times[..count], &values[..count], meter, bounds);
+            }
+            if values.iter().fold(false, |any, value| any | is_absent(*value)) {
+                let clean = without_stale(times, values);
+                return self.reduce_stored(&clean.times, &clean.values, meter, bounds);
+            }
         }
 
-        self.reduce(times, values, meter, bounds)
+        let (Some(&start_ms), Some(&end_ms)) = (times.first(), times.last()) else {
+            return Ok(None);
+        };
+        let steps = self.steps_seeing(TimeRange { start_ms, end_ms });
+        let reduced = self.with_steps(steps.clone()).reduce(times, values, meter, bounds)?;
+        Ok(reduced.map(|stored| StepValues { first_step: steps.start, stored }))
     }
 
     /// Returns one value for each step, or `None` if no step has one. `times` must ascend.
@@ -150,7 +178,7 @@ impl LeafReduction {
     }
 }
 
-pub(crate) fn unless_all_absent(values: Vec<f64>) -> Option<Vec<f64>> {
+fn unless_all_absent(values: Vec<f64>) -> Option<Vec<f64>> {
     values.iter().any(|value| !is_absent(*value)).then_some(values)
 }
 
@@ -167,6 +195,7 @@ pub(crate) const LOOKBACK_MS: i64 = 5 * 60 * 1000;
 mod tests {
     use super::*;
     use crate::deadline::Deadline;
+    use crate::value::StepGrid;
 
     fn leaf(reducer: StepReducer) -> LeafReduction {
         let steps = StepGrid { start_ms: 100_000, step_ms: 100_000, count: 5 };

@@ -10,6 +10,7 @@ use crate::peers::{PeerSelection, PeerSelectionResult};
 use crate::pieces::LeafPiece;
 use crate::read_plan::{ReadPlan, ScannedColumn, Tier};
 use crate::reduce::{CleanColumn, LeafReduction, StepReducer, without_stale};
+use crate::step_values::StepValues;
 use crate::syntax;
 use crate::value::{NAME, RawSeries, SeriesLabels, StepGrid, StepSeries, Vector};
 use crate::windows::WindowBounds;
@@ -67,7 +68,13 @@ struct OrderedResults<T, F> {
 
 impl<T, F: FnMut(Vec<T>) -> Result<(), QueryError>> OrderedResults<T, F> {
     fn add(&mut self, part_index: usize, results: Vec<T>) -> Result<(), QueryError> {
-        self.waiting.insert(part_index, results);
+        if part_index != self.next_index {
+            self.waiting.insert(part_index, results);
+            return Ok(());
+        }
+
+        self.next_index += 1;
+        (self.take)(results)?;
         while let Some(results) = self.waiting.remove(&self.next_index) {
             self.next_index += 1;
             (self.take)(results)?;
@@ -78,7 +85,9 @@ impl<T, F: FnMut(Vec<T>) -> Result<(), QueryError>> OrderedResults<T, F> {
 
 impl ScanPosition<'_> {
     pub(crate) fn labels(&self) -> SeriesLabels {
-        SeriesLabels::from_pairs(self.part.labels(self.series_index).0)
+        SeriesLabels::from_borrowed(
+            self.part.source_pairs().chain(self.part.own_pairs(self.series_index)),
+        )
     }
 }
 
@@ -110,13 +119,7 @@ impl Evaluation<'_> {
         matchers: &[LabelMatcher],
         leaf: &LeafReduction,
     ) -> Result<Vector, QueryError> {
-        let found = match self.push_down(matchers, leaf, None)? {
-            Some(found) => found,
-            None => self.join_pieces(matchers, leaf, |piece| {
-                self.check_piece_size(piece, leaf)?;
-                self.scan_piece(piece)
-            })?,
-        };
+        let found = self.join_pieces(matchers, leaf, None, |piece| self.scan_piece(piece))?;
         if let Some(first) = found.first() {
             self.annotate_window(&leaf.reducer, first.labels.value(NAME));
         }
@@ -203,24 +206,18 @@ impl Evaluation<'_> {
         ScanLimits { samples_max: limits.samples_max.min(plan.samples_max), ..limits }
     }
 
-    /// The selection gives the size of the result, so one that is too large is refused before the scan.
-    pub(crate) fn check_piece_size(
-        &self,
-        piece: &LeafPiece,
-        leaf: &LeafReduction,
-    ) -> Result<(), QueryError> {
-        let series_count = piece.parts.iter().map(SelectedPart::len).sum();
-        self.meter.check_vector_size(series_count, leaf.timing.steps.count)
-    }
-
     /// Evaluates a piece over all its series, sorted by labels.
     pub(crate) fn scan_piece(&self, piece: &LeafPiece) -> Result<Vector, QueryError> {
+        // The selection gives the size of the result, so one that is too large is refused before the scan.
+        let steps = piece.parts.iter().flat_map(|part| piece.steps_of_series(part));
+        self.meter.check_vector_size(steps.map(|steps| steps.len()).sum())?;
+
         let mut found: Vector =
             self.scan_parts(&piece.parts, &piece.plan, |position, column| {
                 let values = match column.reduce(&piece.leaf, &self.meter, position.bounds)? {
                     Some(values) => values,
                     // Such samples may still complete a window of another source's equal series, or supersede it.
-                    None if column.has_samples() => Vec::new(),
+                    None if column.has_samples() => StepValues::default(),
                     None => return Ok(None),
                 };
                 let series = StepSeries { labels: position.labels(), values };
@@ -232,7 +229,7 @@ impl Evaluation<'_> {
         found.sort_by(|a, b| a.labels.cmp(&b.labels));
         let equal = found.array_windows().filter(|[a, b]| a.labels == b.labels);
         let repeated: BTreeSet<SeriesLabels> = equal.map(|[a, _]| a.labels.clone()).collect();
-        found.retain(|series| !series.values.is_empty());
+        found.retain(|series| !series.values.stored.is_empty());
         if !repeated.is_empty() {
             // Reduced values cannot be merged, so the samples are read again and merged first.
             found.retain(|series| !repeated.contains(&series.labels));

@@ -1,16 +1,12 @@
 //! What an expression evaluates to: whole columns of steps, not one step at a time.
 //!
-//! A [`Vector`] is a list of series, each with one `f64` a step. A step without a sample holds
+//! A [`Vector`] is a list of series, each with one `f64` for every step of its life. A step without a sample holds
 //! [`ABSENT`], the bit pattern of a stale marker: arithmetic never makes it (it is a signalling
 //! NaN, results are quiet ones), and stale samples never get this far.
 
-use std::fmt;
-
-/// The labels of one series, sorted by name, no name twice, no value empty.
-#[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Default, Debug)]
-pub struct SeriesLabels {
-    pairs: Vec<(String, String)>,
-}
+pub(crate) use crate::series_labels::SeriesLabels;
+use crate::step_values::StepValues;
+use std::ops::Range;
 
 /// The steps an expression is evaluated at.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -27,8 +23,7 @@ pub(crate) struct StepGrid {
 pub struct StepSeries {
     /// Its labels, `__name__` among them unless it was dropped.
     pub labels: SeriesLabels,
-    /// One value a step, [`ABSENT`] where there is none.
-    pub values: Vec<f64>,
+    pub values: StepValues,
 }
 
 /// Raw samples of one series.
@@ -100,7 +95,7 @@ pub(crate) fn is_label_name(name: &str) -> bool {
 /// Removes the series that have no sample at any step.
 #[must_use]
 pub(crate) fn drop_empty(mut vector: Vector) -> Vector {
-    vector.retain(|series| !series.values.iter().copied().all(is_absent));
+    vector.retain(|series| series.values.has_samples());
     vector
 }
 
@@ -117,13 +112,32 @@ pub(crate) fn drop_names(mut vector: Vector) -> Vector {
 #[must_use]
 pub(crate) fn map_samples(mut vector: Vector, function: impl Fn(f64, usize) -> f64) -> Vector {
     for series in &mut vector {
-        for (step, value) in series.values.iter_mut().enumerate() {
-            if !is_absent(*value) {
-                *value = function(*value, step);
-            }
+        for (step, value) in series.values.samples_mut() {
+            *value = function(*value, step);
         }
     }
     drop_empty(vector)
+}
+
+pub(crate) fn value_count(vector: &[StepSeries]) -> usize {
+    vector.iter().map(|series| series.values.stored.len()).sum()
+}
+
+impl StepSeries {
+    /// Lists the samples with their times.
+    pub(crate) fn into_points(self, steps: StepGrid) -> RawSeries {
+        // Counting first gives exact capacities; a growing vector could take more memory than was charged.
+        let count = self.values.samples().count();
+        let mut times = Vec::with_capacity(count);
+        times.extend(self.values.samples().map(|(step, _)| steps.at(step)));
+
+        let mut values = self.values.stored;
+        if count < values.len() {
+            values.retain(|value| !is_absent(*value));
+            values.shrink_to_fit();
+        }
+        RawSeries { labels: self.labels, times, values }
+    }
 }
 
 impl ExpressionValue {
@@ -132,91 +146,9 @@ impl ExpressionValue {
     pub(crate) fn size(&self) -> usize {
         match self {
             Self::Scalar(values) => values.len(),
-            Self::Vector(vector) => vector.iter().map(|series| series.values.len()).sum(),
+            Self::Vector(vector) => value_count(vector),
             Self::Text(_) => 1,
         }
-    }
-}
-
-impl SeriesLabels {
-    /// Builds labels from pairs in any order. Empty values are left out, and the last pair of a name wins.
-    #[must_use]
-    pub fn from_pairs(pairs: impl IntoIterator<Item = (String, String)>) -> Self {
-        let pairs: Vec<_> = pairs.into_iter().collect();
-
-        // Labels from the store are in this form already, and need not be inserted one by one.
-        if pairs.is_sorted_by(|a, b| a.0 < b.0) && pairs.iter().all(|pair| !pair.1.is_empty()) {
-            return Self { pairs };
-        }
-
-        let mut labels = Self::default();
-        for (name, value) in pairs {
-            labels.set(&name, value);
-        }
-        labels
-    }
-
-    /// Returns all pairs, sorted by name.
-    pub fn iter(&self) -> impl ExactSizeIterator<Item = (&str, &str)> {
-        self.pairs.iter().map(|(name, value)| (name.as_str(), value.as_str()))
-    }
-
-    /// Returns the value of a label, or `""` if it is missing: PromQL does not tell the two apart.
-    #[must_use]
-    pub fn value(&self, name: &str) -> &str {
-        self.position(name).ok().and_then(|at| self.pairs.get(at)).map_or("", |pair| &pair.1)
-    }
-
-    /// Sets a label; an empty value removes it.
-    pub fn set(&mut self, name: &str, value: String) {
-        match (self.position(name), value.is_empty()) {
-            (Ok(at), true) => drop(self.pairs.remove(at)),
-            (Ok(at), false) => {
-                if let Some(pair) = self.pairs.get_mut(at) {
-                    pair.1 = value;
-                }
-            }
-            (Err(_), true) => {}
-            (Err(at), false) => self.pairs.insert(at, (name.to_owned(), value)),
-        }
-    }
-
-    /// Returns only the labels in `names`.
-    #[must_use]
-    pub fn only(&self, names: &[String]) -> Self {
-        let pairs = self.pairs.iter().filter(|(name, _)| names.contains(name));
-        Self { pairs: pairs.cloned().collect() }
-    }
-
-    /// Returns all labels except the metric name and those in `names`.
-    #[must_use]
-    pub fn without(&self, names: &[String]) -> Self {
-        let pairs = self.pairs.iter().filter(|(name, _)| name != NAME && !names.contains(name));
-        Self { pairs: pairs.cloned().collect() }
-    }
-
-    /// Returns all labels except the metric name.
-    #[must_use]
-    pub fn without_name(&self) -> Self {
-        self.without(&[])
-    }
-
-    fn position(&self, name: &str) -> Result<usize, usize> {
-        self.pairs.binary_search_by(|pair| pair.0.as_str().cmp(name))
-    }
-}
-
-/// As PromQL writes a series: `name{a="b"}`.
-impl fmt::Display for SeriesLabels {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str(self.value(NAME))?;
-        out.write_str("{")?;
-        let mut comma = "";
-        for (name, value) in self.iter().filter(|(name, _)| *name != NAME) {
-            write!(out, "{comma}{name}={value:?}")?;
-            comma = ", ";
-        }
-        out.write_str("}")
     }
 }
 
@@ -232,6 +164,12 @@ impl StepGrid {
     pub(crate) fn at(&self, index: usize) -> i64 {
         let index = i64::try_from(index).unwrap_or(i64::MAX);
         self.start_ms.saturating_add(self.step_ms.saturating_mul(index))
+    }
+
+    /// Returns the grid of some of its steps.
+    #[must_use]
+    pub(crate) fn part(self, steps: Range<usize>) -> Self {
+        Self { start_ms: self.at(steps.start), count: steps.len(), ..self }
     }
 
     /// All times, in seconds.

@@ -20,7 +20,7 @@ pub struct StoreConfig {
     pub wal_file_bytes: u64,
     /// Free space of the file system under which nothing more is accepted.
     pub free_bytes_min: u64,
-    /// Memory for unsealed rows; exceeding it starts a seal early. The block cache may use as much again.
+    /// Memory for unsealed rows; exceeding it starts a seal early. The caches of blocks may use 1.5 times as much.
     /// Unless it is below the default, it grows to 768 bytes for each active remote-write series.
     pub head_bytes_max: usize,
 }

@@ -1,5 +1,6 @@
 //! What the writer and the readers of a store have in common.
 
+use crate::block::ColumnLifetimes;
 use crate::change_log::ChangeLog;
 use crate::compact::horizon::RetentionHorizon;
 use crate::compact::level::{HOURS, MINUTES, RollupLevel};
@@ -16,11 +17,13 @@ use crate::redis::RedisHistory;
 use crate::segment::marks;
 use crate::segment::missing_list::MissingSegments;
 use crate::segment::schema_catalog::SchemaCatalog;
+use crate::segment::step_times::GroupStepTimes;
 use crate::segment::{Segment, SegmentFooter};
 use crate::spare_state::SpareState;
 use crate::wal::CopiedRange;
 use crate::write::head::SeriesSource;
 use crate::write::name_sizes::MemoryShares;
+use crate::write::rest_directory::RestDirectory;
 use crate::write::revision::{MetricWrites, Revision};
 use crate::write::spill::SpillFile;
 use crate::{StoreConfig, StoreCounts, StoreError, TimeRange};
@@ -64,7 +67,10 @@ pub(crate) struct StoreState {
     pub(crate) rolled_ms: [AtomicI64; 2],
     pub(crate) spill: SpillFile,
     pub(crate) schemas: SchemaCatalog,
+    pub(crate) directory: Arc<RestDirectory>,
     pub(crate) block_cache: BlockCache,
+    pub(crate) step_times_cache: BlockCache<GroupStepTimes>,
+    pub(crate) lifetime_cache: BlockCache<ColumnLifetimes>,
     /// Reads blocks that only Redis has. Set when a mirror is created.
     pub(crate) redis_history: OnceLock<RedisHistory>,
     /// The end of the newest segment that retention removed. Relaxed: it guards no other data.
@@ -132,6 +138,9 @@ impl StoreState {
             spill: SpillFile::new(config.dir.join(SPILL_FILE)),
             schemas: SchemaCatalog::new(config.dir.join(SCHEMAS_FILE)),
             block_cache: BlockCache::new(config.head_bytes_max),
+            step_times_cache: BlockCache::new(config.head_bytes_max / 4),
+            lifetime_cache: BlockCache::new(config.head_bytes_max / 4),
+            directory: Arc::default(),
             config: RwLock::new(Arc::new(config)),
             sources: RwLock::default(),
             instances: RwLock::default(),
@@ -208,7 +217,7 @@ impl StoreState {
         // Another thread may have created it between the two locks.
         let mut sources = self.sources.write().unwrap_or_else(PoisonError::into_inner);
         let new = || {
-            let new = Arc::new(SeriesSource::new(id, Labels::default()));
+            let new = SeriesSource::local(id, &self.directory);
             self.index_source(&Labels::default(), &new);
             new
         };
@@ -240,6 +249,7 @@ impl StoreState {
         let mut state = source.write();
         state.filter.add_source_labels(&labels);
         (state.labels, state.layout) = (Arc::new(labels), Revision::next());
+        state.resting.list_again();
 
         // A host takes its history along to its new labels.
         if !state.is_empty() {
@@ -316,6 +326,7 @@ impl StoreState {
             horizon: self.horizon(),
             rolled_ms: [MINUTES, HOURS].map(|level| self.rolled_ms(level)),
             is_handed_over: hidden.is_some(),
+            view: Mutex::default(),
             segments: Mutex::new(hidden.unwrap_or_else(|| Arc::clone(&segments))),
         })
     }

@@ -13,7 +13,7 @@ use crate::syntax::ast::{
     VectorAggregation, VectorFunction,
 };
 use strobe_promql::operators::{
-    ExpressionValue, LabelReplacement, StepSeries, VectorOperators, is_absent, sort_by_value,
+    ExpressionValue, LabelReplacement, StepSeries, VectorOperators, sort_by_value,
 };
 use strobe_promql::{QueryError, SeriesLabels};
 use strobe_store::compile_pattern;
@@ -43,16 +43,19 @@ pub(crate) fn evaluate(
         vector.sort_by(|a, b| a.labels.cmp(&b.labels));
     }
 
-    let points = vector.iter().flat_map(|it| &it.values).filter(|value| !is_absent(**value));
+    let points = vector.iter().flat_map(|series| series.values.samples());
     limits.check_series(vector.len())?;
     limits.check_output(points.count() * POINT_BYTES_MIN)?;
 
     let to_result = |StepSeries { labels, values }| {
-        let present = (0..).zip(values).filter(|(_, value)| !is_absent(*value));
+        let present = values.samples();
         ResultSeries {
             labels: labels.iter().map(|(name, value)| LogLabel::new(name, value)).collect(),
             points: present
-                .map(|(it, value)| ResultPoint { time_ns: steps.at(it), value })
+                .map(|(it, value)| ResultPoint {
+                    time_ns: steps.at(u32::try_from(it).unwrap_or(u32::MAX)),
+                    value,
+                })
                 .collect(),
         }
     };
@@ -207,7 +210,7 @@ fn can_group_samples(outer: VectorFunction, range: &RangeAggregation) -> bool {
 }
 
 fn unlabelled(values: Vec<f64>) -> Vec<StepSeries> {
-    vec![StepSeries { labels: SeriesLabels::default(), values }]
+    vec![StepSeries { labels: SeriesLabels::default(), values: values.into() }]
 }
 
 fn value_bytes(value: &ExpressionValue) -> usize {
@@ -221,7 +224,9 @@ fn value_bytes(value: &ExpressionValue) -> usize {
 fn vector_bytes(vector: &[StepSeries]) -> usize {
     let bytes = |series: &StepSeries| {
         let labels = series.labels.iter().map(|it| size_of::<LogLabel>() + it.0.len() + it.1.len());
-        size_of::<StepSeries>() + labels.sum::<usize>() + size_of_val(&series.values[..])
+        size_of::<StepSeries>()
+            + labels.sum::<usize>()
+            + series.values.steps().len() * size_of::<f64>()
     };
     vector.iter().map(bytes).sum()
 }

@@ -96,7 +96,7 @@ impl RangeEvaluation<'_, '_> {
             });
 
             let labels = SeriesLabels::from_pairs(labels.into_iter().map(|it| (it.name, it.value)));
-            vector.push(StepSeries { labels, values: to_steps(panes, &grid) });
+            vector.push(StepSeries { labels, values: to_steps(panes, &grid).into() });
         }
         Ok(vector)
     }
@@ -104,7 +104,7 @@ impl RangeEvaluation<'_, '_> {
 
 /// Computes `absent_over_time`. Its labels are those that the selector fixes with a single `=`.
 fn absence(present: &[StepSeries], matchers: &[LabelMatcher], steps: usize) -> Vec<StepSeries> {
-    let is_empty_at = |step: usize| present.iter().all(|series| is_absent(series.values[step]));
+    let is_empty_at = |step: usize| present.iter().all(|series| is_absent(series.values.at(step)));
     let values: Vec<f64> =
         (0..steps).map(|it| if is_empty_at(it) { 1.0 } else { ABSENT }).collect();
     if values.iter().copied().all(is_absent) {
@@ -114,5 +114,5 @@ fn absence(present: &[StepSeries], matchers: &[LabelMatcher], steps: usize) -> V
     let is_alone = |name: &str| matchers.iter().filter(|it| it.name == name).count() == 1;
     let fixed = matchers.iter().filter(|it| it.op == MatchOp::Equal && is_alone(&it.name));
     let labels = SeriesLabels::from_pairs(fixed.map(|it| (it.name.clone(), it.value.clone())));
-    vec![StepSeries { labels, values }]
+    vec![StepSeries { labels, values: values.into() }]
 }

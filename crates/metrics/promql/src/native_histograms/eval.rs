@@ -1,8 +1,9 @@
 //! Evaluates the expressions whose values may be native histograms, one series at a time.
 
-use super::ADVICE;
 use super::rows::{HistogramSeries, regroup_histograms};
-use crate::aggregate::group_labels;
+use super::{ADVICE, with_empty_part};
+use crate::aggregate::{Aggregation, aggregate, group_labels};
+use crate::binary::merge_equal_labels;
 use crate::call_arguments::range_argument;
 use crate::context::Evaluation;
 use crate::error::QueryError;
@@ -14,7 +15,10 @@ use crate::reduce::{LeafReduction, StepReducer};
 use crate::selector::HistogramParts;
 use crate::summaries::{ChangeSummary, MetricKind};
 use crate::syntax::{matchers, millis, without_parens};
-use crate::value::{RawSeries, Sample, SeriesLabels, StepGrid, seconds};
+use crate::value::{
+    ABSENT, RawSeries, Sample, SeriesLabels, StepGrid, Vector, drop_empty, drop_names, map_samples,
+    seconds,
+};
 use crate::windows::SampleWindow;
 use promql_parser::parser::token::{T_AVG, T_DIV, T_MUL, T_SUM};
 use promql_parser::parser::value::ValueType;
@@ -24,7 +28,7 @@ use std::num::NonZeroUsize;
 use strobe_formats::native_histogram::{
     HistogramPart, NativeHistogram, PART_LABEL, TimedHistogram,
 };
-use strobe_store::Store;
+use strobe_store::{MatchOp, Store};
 
 /// One series over all steps.
 pub(super) struct HistogramSteps {
@@ -32,13 +36,23 @@ pub(super) struct HistogramSteps {
     pub(super) by_step: Vec<Option<NativeHistogram>>,
 }
 
+impl HistogramSteps {
+    pub(super) fn samples(&self) -> impl Iterator<Item = (usize, &NativeHistogram)> {
+        self.by_step
+            .iter()
+            .enumerate()
+            .filter_map(|(step, histogram)| Some((step, histogram.as_ref()?)))
+    }
+}
+
 impl Evaluation<'_> {
+    /// Calls `visit` with the histograms of an expression, and returns its floats.
     pub(super) fn each_histogram(
         &self,
         expr: &Expr,
         steps: StepGrid,
         visit: &mut dyn FnMut(HistogramSteps) -> Result<(), QueryError>,
-    ) -> Result<(), QueryError> {
+    ) -> Result<Vector, QueryError> {
         let what = match without_parens(expr) {
             Expr::VectorSelector(selector) => {
                 return self.histogram_leaf(selector, StepReducer::Newest, steps, visit);
@@ -57,19 +71,23 @@ impl Evaluation<'_> {
                 }
             }
             Expr::Aggregate(it) if matches!(it.op.id(), T_SUM | T_AVG) => {
-                return self.sum_histograms(it, steps)?.into_iter().try_for_each(visit);
+                return self.sum_histograms(it, steps, visit);
             }
             Expr::Binary(it) => {
                 let [vector, scalar] = scaled_operands(it)
                     .ok_or_else(|| unsupported(&format!("the operator {}", it.op)))?;
                 let numbers = self.scalar(scalar, steps)?;
-                return self.each_histogram(vector, steps, &mut |mut series| {
+                let floats = self.each_histogram(vector, steps, &mut |mut series| {
                     for (histogram, number) in series.by_step.iter_mut().zip(&numbers) {
                         let factor = if it.op.id() == T_DIV { number.recip() } else { *number };
                         *histogram = histogram.take().map(|it| it.times(factor));
                     }
                     visit(HistogramSteps { labels: series.labels.without_name(), ..series })
-                });
+                })?;
+                let scale = |value, step: usize| {
+                    if it.op.id() == T_DIV { value / numbers[step] } else { value * numbers[step] }
+                };
+                return merge_equal_labels(drop_names(map_samples(floats, scale)));
             }
             Expr::Call(call) => format!("{}()", call.func.name),
             Expr::Aggregate(it) => format!("{}()", it.op),
@@ -82,9 +100,10 @@ impl Evaluation<'_> {
         &self,
         expr: &AggregateExpr,
         steps: StepGrid,
-    ) -> Result<Vec<HistogramSteps>, QueryError> {
+        visit: &mut dyn FnMut(HistogramSteps) -> Result<(), QueryError>,
+    ) -> Result<Vector, QueryError> {
         let mut groups = BTreeMap::new();
-        self.each_histogram(&expr.expr, steps, &mut |series| {
+        let floats = self.each_histogram(&expr.expr, steps, &mut |series| {
             let mut added_bytes = 0;
             let sums = groups
                 .entry(group_labels(&series.labels, expr.modifier.as_ref()))
@@ -103,13 +122,30 @@ impl Evaluation<'_> {
         })?;
 
         let is_mean = expr.op.id() == T_AVG;
+        let aggregation =
+            if is_mean { Aggregation::Avg } else { Aggregation::Sum }.in_version(self.version);
+        let mut floats = aggregate(aggregation, floats, expr.modifier.as_ref(), &[], &self.meter)?;
+
+        // As in Prometheus, a group has no result at a step where it has both kinds.
+        for series in &mut floats {
+            let Some(sums) = groups.get_mut(&series.labels) else { continue };
+            for (step, value) in series.values.samples_mut() {
+                let (_, histogram_count) = std::mem::take(&mut sums[step]);
+                if histogram_count > 0.0 {
+                    *value = ABSENT;
+                    self.notes.add("PromQL warning: encountered a mix of histograms and floats for aggregation");
+                }
+            }
+        }
+
         let series = groups.into_iter().map(|(labels, sums)| {
             let by_step = sums
                 .into_iter()
                 .map(|(sum, n)| (n > 0.0).then(|| if is_mean { sum.times(1.0 / n) } else { sum }));
             HistogramSteps { labels, by_step: by_step.collect() }
         });
-        Ok(series.collect())
+        series.filter(|series| series.samples().next().is_some()).try_for_each(visit)?;
+        Ok(drop_empty(floats))
     }
 
     /// A series is visited once for each piece in which it has values, each time with all steps.
@@ -119,7 +155,7 @@ impl Evaluation<'_> {
         reducer: StepReducer,
         steps: StepGrid,
         visit: &mut dyn FnMut(HistogramSteps) -> Result<(), QueryError>,
-    ) -> Result<(), QueryError> {
+    ) -> Result<Vector, QueryError> {
         let timing = self.timing(steps, selector.at.as_ref(), selector.offset.as_ref())?;
         let leaf = LeafReduction { timing, reducer };
         let drops_name =
@@ -127,28 +163,39 @@ impl Evaluation<'_> {
 
         let memory = &self.meter.memory;
         let mut kept = memory.held();
-        self.each_piece(&matchers(selector)?, &leaf, HistogramParts::Expected, &mut |piece| {
-            let mut visit_piece = |HistogramSteps { labels, mut by_step }| {
-                if by_step.iter().all(Option::is_none) {
-                    return Ok(());
+        let matchers = matchers(selector)?;
+        let of_parts = with_empty_part(&matchers, MatchOp::NotEqual);
+        self.each_piece(
+            &of_parts,
+            &leaf,
+            0..steps.count,
+            HistogramParts::Expected,
+            &mut |piece| {
+                let mut visit_piece = |HistogramSteps { labels, mut by_step }| {
+                    if by_step.iter().all(Option::is_none) {
+                        return Ok(());
+                    }
+                    by_step.splice(..0, std::iter::repeat_n(None, piece.steps.start));
+                    by_step.resize(steps.count, None);
+                    let labels = if drops_name { labels.without_name() } else { labels };
+
+                    let held = memory.held();
+                    visit(HistogramSteps { labels, by_step })?;
+                    kept += memory.held().saturating_sub(held);
+                    Ok(())
+                };
+                match piece.plan.tier.step_ms() {
+                    Some(step_ms) => self.histograms_of_rows(&piece, step_ms, &mut visit_piece)?,
+                    None => self.histograms_of_samples(&piece, &mut visit_piece)?,
                 }
-                by_step.splice(..0, std::iter::repeat_n(None, piece.steps.start));
-                by_step.resize(steps.count, None);
-                let labels = if drops_name { labels.without_name() } else { labels };
 
-                let held = memory.held();
-                visit(HistogramSteps { labels, by_step })?;
-                kept += memory.held().saturating_sub(held);
-                Ok(())
-            };
-            match piece.plan.tier.step_ms() {
-                Some(step_ms) => self.histograms_of_rows(&piece, step_ms, &mut visit_piece)?,
-                None => self.histograms_of_samples(&piece, &mut visit_piece)?,
-            }
+                // The samples of the piece are freed, and only what the visitor has charged stays.
+                memory.settle(kept, 0)
+            },
+        )?;
 
-            // The samples of the piece are freed, and only what the visitor has charged stays.
-            memory.settle(kept, 0)
-        })
+        let floats = self.read_stored(&with_empty_part(&matchers, MatchOp::Equal), &leaf)?;
+        if drops_name { merge_equal_labels(drop_names(floats)) } else { Ok(floats) }
     }
 
     fn histograms_of_samples(
@@ -220,7 +267,7 @@ impl Evaluation<'_> {
 
     /// Leaves out the rows whose buckets do not add up to their count, which would look like resets.
     fn drop_inconsistent(&self, series: &mut HistogramSeries) {
-        let HistogramSeries { labels, rows, partial_times } = series;
+        let HistogramSeries { labels, rows, partial_times, .. } = series;
         partial_times.extend(
             rows.extract_if(.., |row| row.histogram.balance().is_ne()).map(|row| row.at_ms),
         );
@@ -231,6 +278,20 @@ impl Evaluation<'_> {
         if !partial_times.is_empty() && !is_arriving {
             warn_of_imbalance(self.store, labels);
         }
+    }
+}
+
+/// Returns whether [`Evaluation::each_histogram`] computes this node of an expression.
+pub(super) fn passes_histograms(expr: &Expr) -> bool {
+    match without_parens(expr) {
+        Expr::VectorSelector(_) => true,
+        Expr::Call(call) => {
+            FUNCTIONS.contains(&call.func.name)
+                && matches!(range_argument(call), Ok(Expr::MatrixSelector(_)))
+        }
+        Expr::Aggregate(aggregate) => matches!(aggregate.op.id(), T_SUM | T_AVG),
+        Expr::Binary(binary) => scaled_operands(binary).is_some(),
+        _ => false,
     }
 }
 

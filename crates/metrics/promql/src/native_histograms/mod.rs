@@ -3,6 +3,9 @@
 //! The ordinary evaluator knows only numbers, and fails where it selects such a series. A histogram function, or
 //! the query as a whole, then evaluates its operand again as histograms. So other queries pay almost nothing, and no
 //! bucket is ever taken for a number.
+//!
+//! A metric may have both kinds. Its floats then go through the same functions beside the histograms. An operation that
+//! takes no histograms gets only the floats, with a warning.
 
 mod estimates;
 mod eval;
@@ -14,25 +17,28 @@ pub use rows::{HistogramSeries, regroup_histograms};
 
 use crate::binary::merge_equal_labels;
 use crate::call_arguments::FunctionCall;
-use crate::context::Evaluation;
+use crate::context::{Evaluation, HistogramUse};
 use crate::error::QueryError;
 use crate::memory::HeldBytes;
+use crate::step_values::StepValues;
 use crate::syntax::operands;
-use crate::value::{ABSENT, ExpressionValue, NAME, StepGrid, StepSeries, Vector};
+use crate::value::{ExpressionValue, NAME, StepGrid, StepSeries, Vector};
+use foldhash::HashSet;
 use promql_parser::label::{MatchOp as ParsedOp, Matcher};
 use promql_parser::parser::Expr;
 use promql_parser::parser::token::{T_COUNT, T_GROUP};
 use regex::Regex;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use strobe_formats::native_histogram::{NativeHistogram, PART_LABEL};
 use strobe_store::{LabelMatcher, MatchOp, SelectedPart};
 
 /// What has become of the operand of a histogram function.
-pub(crate) enum HistogramOperand {
-    /// It had native histograms, and these are the function's results.
-    Computed(Vector),
-    Floats(Vector),
+pub(crate) struct HistogramOperand {
+    /// The function's results for the native histograms.
+    pub(crate) computed: Vector,
+    /// The other series.
+    pub(crate) floats: Vector,
 }
 
 impl FunctionCall<'_> {
@@ -45,26 +51,32 @@ impl FunctionCall<'_> {
         let Evaluation { histograms, meter, .. } = self.evaluation;
         let held = meter.memory.held();
         let was_in_function = histograms.is_in_function.swap(true, Ordering::Relaxed);
+        let were_left_out = histograms.are_left_out.swap(false, Ordering::Relaxed);
         let floats = self.vector(index);
+        histograms.are_left_out.store(were_left_out, Ordering::Relaxed);
         histograms.is_in_function.store(was_in_function, Ordering::Relaxed);
         if !histograms.was_refused.swap(false, Ordering::Relaxed) {
-            return floats.map(HistogramOperand::Floats);
+            return Ok(HistogramOperand { computed: Vector::new(), floats: floats? });
         }
 
         meter.memory.settle(held, 0)?;
         let mut out = Vector::new();
-        self.evaluation.each_histogram(self.argument(index)?, self.steps, &mut |series| {
-            let values = series
-                .by_step
-                .iter()
-                .enumerate()
-                .map(|(step, it)| it.as_ref().map_or(ABSENT, |it| compute(it, step)));
-            let series = StepSeries { values: values.collect(), labels: series.labels };
-            meter.memory.charge(series.bytes())?;
-            out.push(series);
-            Ok(())
-        })?;
-        Ok(HistogramOperand::Computed(out))
+        let mut value_count = 0;
+        let floats =
+            self.evaluation.each_histogram(self.argument(index)?, self.steps, &mut |series| {
+                let mut values = StepValues::default();
+                for (step, histogram) in series.samples() {
+                    *values.slot(step) = compute(histogram, step);
+                }
+                value_count += values.stored.len();
+                meter.check_vector_size(value_count)?;
+
+                let series = StepSeries { values, labels: series.labels };
+                meter.memory.charge(series.bytes())?;
+                out.push(series);
+                Ok(())
+            })?;
+        Ok(HistogramOperand { computed: out, floats })
     }
 
     /// Applies `compute` to the native histograms of the first argument. As in Prometheus, numbers are ignored.
@@ -72,10 +84,7 @@ impl FunctionCall<'_> {
         &self,
         compute: fn(&NativeHistogram) -> f64,
     ) -> Result<ExpressionValue, QueryError> {
-        Ok(ExpressionValue::Vector(match self.histograms(0, |it, _| compute(it))? {
-            HistogramOperand::Computed(vector) => vector,
-            HistogramOperand::Floats(_) => Vector::new(),
-        }))
+        Ok(ExpressionValue::Vector(self.histograms(0, |it, _| compute(it))?.computed))
     }
 }
 
@@ -86,21 +95,29 @@ impl Evaluation<'_> {
         expr: &Expr,
         steps: StepGrid,
     ) -> Result<ExpressionValue, QueryError> {
-        let floats = self.eval(expr, steps);
-        if !self.histograms.may_be_result || !self.histograms.was_refused.load(Ordering::Relaxed) {
-            return floats;
+        let held = self.meter.memory.held();
+        let refusal = match self.eval(expr, steps) {
+            Err(refusal) if self.histograms.was_refused.load(Ordering::Relaxed) => refusal,
+            floats => return floats,
+        };
+        self.meter.memory.settle(held, 0)?;
+        if !self.histograms.may_be_result {
+            return self.floats_of_mixture(refusal, || self.eval(expr, steps));
         }
+        self.histograms.forget_refusal();
 
-        self.meter.memory.settle(0, 0)?;
         let mut out = Vector::new();
-        self.each_histogram(expr, steps, &mut |series| {
-            let mut parts: BTreeMap<String, Vec<f64>> = BTreeMap::new();
-            for (step, histogram) in series.by_step.iter().enumerate() {
-                for part in histogram.iter().flat_map(NativeHistogram::parts) {
-                    parts.entry(part.to_string()).or_insert_with(|| vec![ABSENT; steps.count])
-                        [step] = part.value();
+        let mut value_count = 0;
+        let floats = self.each_histogram(expr, steps, &mut |series| {
+            let mut parts: BTreeMap<String, StepValues> = BTreeMap::new();
+            for (step, histogram) in series.samples() {
+                for part in histogram.parts() {
+                    let values = parts.entry(part.to_string()).or_default();
+                    value_count -= values.stored.len();
+                    *values.slot(step) = part.value();
+                    value_count += values.stored.len();
                 }
-                self.meter.check_vector_size(out.len() + parts.len(), steps.count)?;
+                self.meter.check_vector_size(value_count)?;
             }
             for (part, values) in parts {
                 let mut one = StepSeries { labels: series.labels.clone(), values };
@@ -110,6 +127,7 @@ impl Evaluation<'_> {
             }
             Ok(())
         })?;
+        out.extend(floats);
         self.notes.set_returns_histograms();
         merge_equal_labels(out).map(ExpressionValue::Vector)
     }
@@ -149,39 +167,88 @@ impl Evaluation<'_> {
         merge_equal_labels(vector).map(ExpressionValue::Vector)
     }
 
+    /// Evaluates again what has failed at a metric of both kinds, unless it can be computed for histograms too.
+    pub(crate) fn retry_with_floats(
+        &self,
+        expr: &Expr,
+        steps: StepGrid,
+        error: QueryError,
+    ) -> Result<ExpressionValue, QueryError> {
+        if eval::passes_histograms(expr) || self.histograms.is_in_function.load(Ordering::Relaxed) {
+            return Err(error);
+        }
+        self.floats_of_mixture(error, || self.eval(expr, steps))
+    }
+
+    /// Calls `read` with histograms left out, if `error` is the refusal of a selection that had floats too.
+    pub(crate) fn floats_of_mixture<T>(
+        &self,
+        error: QueryError,
+        read: impl FnOnce() -> Result<T, QueryError>,
+    ) -> Result<T, QueryError> {
+        let HistogramUse { was_refused, was_mixed, are_left_out, .. } = &self.histograms;
+        if !was_refused.load(Ordering::Relaxed)
+            || !was_mixed.swap(false, Ordering::Relaxed)
+            || are_left_out.swap(true, Ordering::Relaxed)
+        {
+            return Err(error);
+        }
+        self.histograms.forget_refusal();
+        let floats = read();
+        are_left_out.store(false, Ordering::Relaxed);
+        floats
+    }
+
     /// Checks a selection that is to be read as numbers. Returns the matchers to use instead, if any.
     pub(crate) fn excluding_histograms(
         &self,
         matchers: &[LabelMatcher],
         parts: &[SelectedPart],
     ) -> Result<Option<Vec<LabelMatcher>>, QueryError> {
-        // Whoever names the label knows of the parts.
-        if matchers.iter().any(|it| it.name == PART_LABEL) {
-            return Ok(None);
-        }
-        let mut lists = HashSet::new();
-        let metric = parts.iter().filter(|part| lists.insert(part.list())).find_map(|part| {
-            part.label((0..part.len()).find(|at| part.label(*at, PART_LABEL).is_some())?, NAME)
-        });
-        let Some(metric) = metric else { return Ok(None) };
+        let Some(metric) = histogram_among(matchers, parts) else { return Ok(None) };
 
         // A histogram at any time changes how the other series are read at all steps.
         self.notes.forbid_caching();
 
         let is_named = matchers.iter().any(|it| it.name == NAME && it.op == MatchOp::Equal);
-        if is_named || self.histograms.is_in_function.load(Ordering::Relaxed) {
+        let are_left_out = self.histograms.are_left_out.load(Ordering::Relaxed);
+        if !are_left_out && (is_named || self.histograms.is_in_function.load(Ordering::Relaxed)) {
+            let has_floats = |part: &SelectedPart| {
+                (0..part.len()).any(|series| part.label(series, PART_LABEL).is_none())
+            };
+            self.histograms.was_mixed.store(parts.iter().any(has_floats), Ordering::Relaxed);
             self.histograms.was_refused.store(true, Ordering::Relaxed);
             return Err(QueryError::Execution(format!("{metric} is a native histogram: {ADVICE}")));
         }
 
         // A query over many metrics must not begin to fail when somebody sends a histogram.
+        let advice =
+            if is_named { "only its float samples count here" } else { "select them by name" };
         self.notes.add(&format!(
-            "PromQL warning: native histograms such as {metric} are left out; select them by name"
+            "PromQL warning: native histograms such as {metric} are left out; {advice}"
         ));
-        let exclusion =
-            LabelMatcher { name: PART_LABEL.to_owned(), op: MatchOp::Equal, value: String::new() };
-        Ok(Some([matchers, &[exclusion]].concat()))
+        Ok(Some(with_empty_part(matchers, MatchOp::Equal)))
     }
+}
+
+/// Returns the name of a native histogram in a selection.
+pub(crate) fn histogram_among<'p>(
+    matchers: &[LabelMatcher],
+    parts: &'p [SelectedPart],
+) -> Option<&'p str> {
+    // Whoever names the label knows of the parts.
+    if matchers.iter().any(|matcher| matcher.name == PART_LABEL) {
+        return None;
+    }
+    let mut lists = HashSet::default();
+    parts.iter().filter(|part| lists.insert(part.list())).find_map(|part| {
+        part.label((0..part.len()).find(|at| part.label(*at, PART_LABEL).is_some())?, NAME)
+    })
+}
+
+/// Narrows a selection to floats with [`MatchOp::Equal`], and to histograms with [`MatchOp::NotEqual`].
+fn with_empty_part(matchers: &[LabelMatcher], op: MatchOp) -> Vec<LabelMatcher> {
+    [matchers, &[LabelMatcher { name: PART_LABEL.to_owned(), op, value: String::new() }]].concat()
 }
 
 const PRESENCE_FUNCTIONS: [&str; 5] =

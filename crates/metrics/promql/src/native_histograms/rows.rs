@@ -1,6 +1,6 @@
 //! Puts the series of a histogram's parts together again.
 
-use crate::value::{RawSeries, SeriesLabels};
+use crate::value::{RawSeries, Sample, SeriesLabels};
 use std::collections::BTreeMap;
 use strobe_formats::native_histogram::{
     HistogramPart, NativeHistogram, PART_LABEL, TimedHistogram,
@@ -12,6 +12,8 @@ pub struct HistogramSeries {
     pub labels: SeriesLabels,
     /// Ascending.
     pub rows: Vec<TimedHistogram>,
+    /// The float samples that have the same labels.
+    pub floats: Vec<Sample>,
     /// The times of the rows that are left out because they lack a part.
     pub(super) partial_times: Vec<i64>,
 }
@@ -36,8 +38,14 @@ fn assemble(labels: SeriesLabels, series: &[RawSeries]) -> HistogramSeries {
     }
 
     let mut by_time: BTreeMap<i64, RowParts> = BTreeMap::new();
+    let mut floats = Vec::new();
     for raw in series {
-        let Some(part) = HistogramPart::parse(raw.labels.value(PART_LABEL)) else { continue };
+        let Some(part) = HistogramPart::parse(raw.labels.value(PART_LABEL)) else {
+            floats.extend(
+                raw.times.iter().zip(&raw.values).map(|(&at_ms, &value)| Sample { at_ms, value }),
+            );
+            continue;
+        };
         for (&at_ms, &value) in raw.times.iter().zip(&raw.values) {
             let row = by_time.entry(at_ms).or_default();
             row.has_count |= matches!(part, HistogramPart::Count(_));
@@ -46,7 +54,7 @@ fn assemble(labels: SeriesLabels, series: &[RawSeries]) -> HistogramSeries {
         }
     }
 
-    let mut out = HistogramSeries { labels, rows: Vec::new(), partial_times: Vec::new() };
+    let mut out = HistogramSeries { labels, rows: Vec::new(), floats, partial_times: Vec::new() };
     for (at_ms, RowParts { mut histogram, has_count, has_sum }) in by_time {
         histogram.sort();
         if has_count && has_sum {

@@ -17,34 +17,34 @@ mod question;
 
 pub(crate) use question::{PartialAggregation, StepsQuestion};
 
-use crate::aggregate_scan::{ScanAggregation, all_series_differ};
+use crate::aggregate_scan::{FoldedGroup, ScanAggregation, all_series_differ};
 use crate::context::Evaluation;
 use crate::error::QueryError;
-use crate::fold::{Aggregation, fold};
+use crate::fold::{Aggregation, RunningFold};
 use crate::memory::HeldBytes;
+use crate::native_histograms::histogram_among;
 use crate::peers::PeerSelector;
 use crate::pieces::LeafPiece;
 use crate::read_plan::{ReadPlan, Tier};
 use crate::reduce::LeafReduction;
 use crate::selector::HistogramParts;
-use crate::value::{StepSeries, Vector};
+use crate::value::{StepSeries, Vector, value_count};
 use hugepage_config::heap;
 use promql_parser::label::Labels;
 use promql_parser::parser::LabelModifier;
-use question::{PageHead, PagePlace, StepsPage};
+use question::{PageHead, PagePlace, StepsPage, series_weight};
 use std::collections::BTreeSet;
 use strobe_store::{LabelMatcher, MatchOp, SelectedPart};
 use strobe_wire::limits::MESSAGE_BYTES_MAX;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 impl Evaluation<'_> {
-    /// Returns whether [`Self::push_down`] is worth trying.
+    /// Returns whether [`Self::push_down`] is worth trying for the pieces of raw samples.
     pub(crate) fn may_push_down(&self, leaf: &LeafReduction) -> bool {
         self.peer_selector.is_some()
             && leaf.timing.may_share_sums
             && leaf.timing.steps.count > 0
             && !self.store.has_redis()
-            && self.is_one_raw_piece(leaf)
     }
 
     /// Returns the leaf's series, or its groups, sorted by labels. Returns `None` if samples have to be fetched.
@@ -80,7 +80,7 @@ impl Evaluation<'_> {
         let mut rows: Vector = pages.into_iter().flat_map(|page| page.rows).collect();
         rows.sort_by(|a, b| a.labels.cmp(&b.labels));
         match question.grouping {
-            Some(grouping) => self.join_groups(&rows, grouping.aggregation).map(Some),
+            Some(grouping) => self.join_groups(&rows, grouping.aggregation),
             None => Ok(Some(rows)),
         }
     }
@@ -121,6 +121,9 @@ impl Evaluation<'_> {
         let matchers = [&question.matchers[..], &[instances]].concat();
         let mut parts = self.select(&matchers, &plan, HistogramParts::Refused)?.parts;
         parts.retain(|part| question.skipped.contains(&owner_of(part)));
+        if question.grouping.is_some() && !all_series_differ(&parts) {
+            return Ok(None);
+        }
         pages.push(self.compute_page(&question, leaf, parts)?);
         Ok(Some(pages))
     }
@@ -150,9 +153,7 @@ impl Evaluation<'_> {
         if series_count > self.limits.series_max {
             return Ok(None);
         }
-        if question.grouping.is_none() {
-            self.meter.check_vector_size(series_count, leaf.timing.steps.count)?;
-        }
+        self.meter.check_vector_size(pages.iter().map(|page| value_count(&page.rows)).sum())?;
         Ok(Some(pages))
     }
 
@@ -170,6 +171,7 @@ impl Evaluation<'_> {
         let mut pages = Vec::new();
         let mut is_usable = true;
         let mut charged = Ok(());
+        let mut received_values = 0;
 
         let mut on_answer = |body: &[u8]| {
             let page = StepsPage::decode(body, leaf.timing.steps.count);
@@ -177,10 +179,12 @@ impl Evaluation<'_> {
             let page = page.filter(|_| is_usable && charged.is_ok())?;
 
             let bytes = page.rows.iter().map(StepSeries::bytes).sum();
+            received_values += value_count(&page.rows);
             charged = self
                 .meter
                 .memory
                 .charge(bytes)
+                .and_then(|()| self.meter.check_vector_size(received_values))
                 .and_then(|()| self.count_samples(page.head.sample_count));
             let next = page.head.next;
             pages.push(page);
@@ -209,8 +213,7 @@ impl Evaluation<'_> {
         // Pages follow this order. It also makes a sum round alike, whichever broker is asked.
         parts.sort_by_cached_key(owner_of);
 
-        let has_histograms =
-            !matches!(self.excluding_histograms(&question.matchers, &parts), Ok(None));
+        let has_histograms = histogram_among(&question.matchers, &parts).is_some();
         Ok((!has_histograms && all_series_differ(&parts)).then_some(parts))
     }
 
@@ -231,20 +234,19 @@ impl Evaluation<'_> {
         let plan = ReadPlan::new(leaf, Tier::Raw, i64::MIN);
         let piece = LeafPiece { leaf: leaf.with_steps(steps.clone()), steps, plan, parts };
         let rows = match &question.grouping {
-            None => self.check_piece_size(&piece, leaf).and_then(|()| self.scan_piece(&piece))?,
+            None => self.scan_piece(&piece)?,
             Some(PartialAggregation { aggregation, is_without, labels, keeps_name }) => {
                 let labels = Labels { labels: labels.clone() };
-                let modifier = if *is_without {
-                    LabelModifier::Exclude(labels)
-                } else {
-                    LabelModifier::Include(labels)
+                let modifier = match is_without {
+                    true => Some(LabelModifier::Exclude(labels)),
+                    false => (!labels.is_empty()).then_some(LabelModifier::Include(labels)),
                 };
                 let operation = ScanAggregation {
                     aggregation: *aggregation,
-                    modifier: Some(&modifier),
+                    modifier: modifier.as_ref(),
                     keeps_name: *keeps_name,
                 };
-                self.aggregate_piece(&piece, leaf, operation, &[])?
+                self.partial_rows(&piece, operation)?
             }
         };
         Ok(StepsPage {
@@ -253,45 +255,74 @@ impl Evaluation<'_> {
         })
     }
 
-    /// Aggregates the rows that have equal labels. They have to be next to each other.
+    /// Returns [`Aggregation::partial_width`] rows for each group.
+    fn partial_rows(
+        &self,
+        piece: &LeafPiece,
+        operation: ScanAggregation<'_>,
+    ) -> Result<Vector, QueryError> {
+        let mut rows = Vector::new();
+        for FoldedGroup { labels, fold } in self.fold_piece(piece, operation)? {
+            rows.extend(
+                fold.into_partial()
+                    .into_iter()
+                    .map(|values| StepSeries { labels: labels.clone(), values }),
+            );
+        }
+        Ok(rows)
+    }
+
+    /// Aggregates the rows that have equal labels, which have to be next to each other. Returns `None` if that needs
+    /// the members themselves.
     fn join_groups(
         &self,
         rows: &[StepSeries],
         aggregation: Aggregation,
-    ) -> Result<Vector, QueryError> {
-        let again = if aggregation == Aggregation::Count { Aggregation::Sum } else { aggregation };
-        let groups = rows.chunk_by(|a, b| a.labels == b.labels).map(|group| {
-            let members: Vec<&[f64]> = group.iter().map(|row| row.values.as_slice()).collect();
-            Ok(StepSeries {
-                labels: group[0].labels.clone(),
-                values: fold(again, &members, &[], &self.meter)?,
-            })
-        });
-        groups.collect()
+    ) -> Result<Option<Vector>, QueryError> {
+        let mut groups = Vector::new();
+        for group in rows.chunk_by(|a, b| a.labels == b.labels) {
+            self.meter.spend(value_count(group))?;
+            let mut fold = RunningFold::new(aggregation);
+            let columns = Vec::from_iter(group.iter().map(|row| row.values.as_slice()));
+            columns
+                .chunks(aggregation.partial_width())
+                .for_each(|partial| fold.add_partial(partial));
+
+            let values = fold.finish();
+            if aggregation.may_have_overflowed(&values) {
+                return Ok(None);
+            }
+            groups.push(StepSeries { labels: group[0].labels.clone(), values });
+        }
+        Ok(Some(groups))
     }
 
     /// Returns another broker's next page. Returns `None` if it has to fetch samples instead.
     fn page_for_peer(&self, question: &StepsQuestion) -> Option<StepsPage> {
         let leaf = question.leaf(self)?;
         if self.store.has_redis()
+            || question
+                .grouping
+                .as_ref()
+                .is_some_and(|grouping| !grouping.aggregation.has_partial_results())
             || !self.store.has_all_from(leaf.time_range().start_ms, BTreeSet::new())
         {
             return None;
         }
 
-        let PagePlace { first_owner, series_wanted } = question.page;
+        let PagePlace { first_owner, weight_wanted } = question.page;
         let mut parts = self.select_own(question, &leaf).ok()??;
         parts.retain(|part| owner_of(part) >= first_owner);
 
         let mut sizes = parts.iter().scan(0, |count, part| {
-            *count += part.len();
+            *count += part.spans().map(|span| series_weight(&leaf, span)).sum::<usize>();
             Some(*count)
         });
         let part_count =
-            sizes.position(|count| count >= series_wanted).map_or(parts.len(), |last| last + 1);
+            sizes.position(|count| count >= weight_wanted).map_or(parts.len(), |last| last + 1);
         let next = parts
             .get(part_count)
-            .map(|part| PagePlace { first_owner: owner_of(part), series_wanted });
+            .map(|part| PagePlace { first_owner: owner_of(part), weight_wanted });
         parts.truncate(part_count);
 
         match self.compute_page(question, &leaf, parts) {
@@ -302,7 +333,7 @@ impl Evaluation<'_> {
             // The asker waits only briefly for a sign of life, so it is told to ask for less.
             Err(QueryError::Timeout { .. }) if part_count > 1 => {
                 let next =
-                    Some(PagePlace { first_owner, series_wanted: series_wanted / SHRINK_FACTOR });
+                    Some(PagePlace { first_owner, weight_wanted: weight_wanted / SHRINK_FACTOR });
                 Some(StepsPage { head: PageHead { next, ..PageHead::default() }, rows: Vec::new() })
             }
             _ => None,
@@ -346,7 +377,7 @@ fn instances_of(pages: &[StepsPage], owners: &BTreeSet<u64>) -> LabelMatcher {
 }
 
 /// Leaves room for the message around it.
-const ANSWER_BYTES_MAX: usize = MESSAGE_BYTES_MAX - (1 << 20);
+pub(crate) const ANSWER_BYTES_MAX: usize = MESSAGE_BYTES_MAX - (1 << 20);
 const SHARED_ONE_IN: usize = 4;
 /// Their names have to fit a regular expression.
 const SHARED_OWNERS_MAX: usize = 500;

@@ -3,7 +3,7 @@
 //! The question is a [`StepsQuestion`] as JSON. The answer is:
 //!
 //! ```text
-//! MAGIC │ PartialHead as JSON │ newline │ for each row: 8 bytes for each step
+//! MAGIC │ PartialHead as JSON │ newline │ for each row: its packed labels, and 8 bytes for each of its steps
 //! ```
 //!
 //! Anything else, such as the empty answer of an older broker, means that samples have to be fetched.
@@ -12,13 +12,15 @@
 
 use crate::context::{Evaluation, QueryAudience};
 use crate::fold::Aggregation;
+use crate::memory::HeldBytes;
 use crate::reduce::{LeafReduction, StepReducer};
+use crate::step_values::StepValues;
 use crate::value::{SeriesLabels, StepGrid, StepSeries, Vector};
 use crate::version::PromQlVersion;
 use crate::windows::LeafTiming;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use strobe_store::LabelMatcher;
+use strobe_store::{LabelMatcher, TimeRange};
 
 /// A leaf of a range query, and which of a store's owners it is to be computed for.
 #[derive(Clone, Serialize, Deserialize)]
@@ -54,8 +56,8 @@ pub(crate) struct PartialAggregation {
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(super) struct PagePlace {
     pub(super) first_owner: u64,
-    /// It ends with the owner that brings it to so many series.
-    pub(super) series_wanted: usize,
+    /// It ends with the owner that brings the sum of [`series_weight`] to this.
+    pub(super) weight_wanted: usize,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -90,8 +92,12 @@ pub(super) struct PageHead {
 #[derive(Serialize, Deserialize)]
 struct PartialHead {
     page: PageHead,
-    labels: Vec<Vec<(String, String)>>,
+    rows: Vec<RowHead>,
 }
+
+/// The length of a row's labels, its first step, and its number of steps.
+#[derive(Serialize, Deserialize)]
+struct RowHead(usize, usize, usize);
 
 impl StepsQuestion {
     pub(super) fn new(
@@ -120,10 +126,7 @@ impl StepsQuestion {
             matchers,
             grouping,
             skipped: BTreeSet::new(),
-            page: PagePlace {
-                first_owner: 0,
-                series_wanted: (PAGE_VALUES / steps.count.max(1)).clamp(1, PAGE_SERIES_MAX),
-            },
+            page: PagePlace { first_owner: 0, weight_wanted: PAGE_VALUES },
             start_ms: steps.start_ms,
             step_ms: steps.step_ms,
             step_count: steps.count,
@@ -182,16 +185,17 @@ impl StepsQuestion {
 
 impl StepsPage {
     pub(super) fn encode(self) -> Vec<u8> {
-        let pairs = |row: &StepSeries| {
-            row.labels.iter().map(|(name, value)| (name.into(), value.into())).collect()
+        let row_head = |StepSeries { labels, values }: &StepSeries| {
+            RowHead(labels.packed().len(), values.first_step, values.stored.len())
         };
-        let head = PartialHead { page: self.head, labels: self.rows.iter().map(pairs).collect() };
+        let head = PartialHead { page: self.head, rows: self.rows.iter().map(row_head).collect() };
         let head = serde_json::to_vec(&head).expect("it has no map");
 
         let mut out = [MAGIC, &head, b"\n"].concat();
-        out.reserve(self.rows.iter().map(|row| size_of_val(row.values.as_slice())).sum());
+        out.reserve(self.rows.iter().map(StepSeries::bytes).sum());
         for row in &self.rows {
-            out.extend(row.values.iter().flat_map(|value| value.to_le_bytes()));
+            out.extend_from_slice(row.labels.packed().as_bytes());
+            out.extend(row.values.stored.iter().flat_map(|value| value.to_le_bytes()));
         }
         out
     }
@@ -199,25 +203,35 @@ impl StepsPage {
     pub(super) fn decode(body: &[u8], step_count: usize) -> Option<Self> {
         // JSON escapes the newlines in its strings, so the first one ends the head.
         let mut pieces = body.strip_prefix(MAGIC)?.splitn(2, |byte| *byte == b'\n');
-        let PartialHead { page, labels } = serde_json::from_slice(pieces.next()?).ok()?;
-        let (values, []) = pieces.next()?.as_chunks::<8>() else { return None };
-        if Some(values.len()) != labels.len().checked_mul(step_count) {
-            return None;
-        }
+        let PartialHead { page, rows } = serde_json::from_slice(pieces.next()?).ok()?;
+        let mut rest = pieces.next()?;
 
-        let rows =
-            labels.into_iter().zip(values.chunks(step_count)).map(|(labels, values)| StepSeries {
-                labels: SeriesLabels::from_pairs(labels),
-                values: values.iter().copied().map(f64::from_le_bytes).collect(),
-            });
-        Some(Self { head: page, rows: rows.collect() })
+        let rows = rows.into_iter().map(|RowHead(label_bytes, first_step, count)| {
+            first_step.checked_add(count).filter(|end| *end <= step_count)?;
+            let labels = SeriesLabels::from_packed(rest.split_off(..label_bytes)?)?;
+            let (values, _) = rest.split_off(..count * size_of::<f64>())?.as_chunks();
+            let stored = values.iter().copied().map(f64::from_le_bytes).collect();
+            Some(StepSeries { labels, values: StepValues { first_step, stored } })
+        });
+        let rows = rows.collect::<Option<_>>()?;
+        rest.is_empty().then_some(Self { head: page, rows })
     }
 }
 
-const MAGIC: &[u8] = b"steps 1\n";
+/// Returns how much of a page a series takes that has samples in `span`: its values, or more if reading it is the
+/// greater cost.
+pub(super) fn series_weight(leaf: &LeafReduction, span: TimeRange) -> usize {
+    let minutes =
+        usize::try_from(span.end_ms.saturating_sub(span.start_ms) / 60_000).unwrap_or(usize::MAX);
+    leaf.steps_seeing(span).len().max(minutes.clamp(SHORT_SERIES_WEIGHT, LONG_SERIES_WEIGHT))
+}
+
+const MAGIC: &[u8] = b"steps 2\n";
 /// About 8 MiB, which is half of a message.
 const PAGE_VALUES: usize = 1 << 20;
-/// A few hours of so many series take well below the time that a broker has for one answer.
-const PAGE_SERIES_MAX: usize = 4096;
+/// A few hours of 4,096 series take well below the time that a broker has for one answer.
+const LONG_SERIES_WEIGHT: usize = PAGE_VALUES / 4096;
+/// Its labels take about as much room as so many values.
+const SHORT_SERIES_WEIGHT: usize = 32;
 /// Sums of a few such times cannot overflow.
 const TIME_MS_MAX: u64 = 1 << 56;

@@ -8,7 +8,8 @@
 //! ```
 //!
 //! Every request asks each store, here and at the peers, what has changed since the entry was made. So an entry does not
-//! expire, and is never stale. It is of no use once other stores answer than those that it was made from.
+//! expire, and is never stale. It is of no use once other stores answer than those that it was made from, or the
+//! limits have changed.
 //!
 //! The last step is always computed. If that brings a warning, or other notes than the entry's, all steps are.
 //! Not kept are answers with warnings, from rollups, from Redis or an overlay, over native histograms, and of queries with `@`.
@@ -23,10 +24,9 @@ use crate::context::Evaluation;
 use crate::error::QueryError;
 use crate::memory::HeldBytes;
 use crate::syntax::{offset_ms, operands};
-use crate::value::{ABSENT, SeriesLabels, StepGrid, StepSeries, Vector, drop_empty, is_absent};
+use crate::value::{RawSeries, StepGrid};
 use changes::StoreChanges;
 use promql_parser::parser::Expr;
-use std::collections::BTreeMap;
 use table::{CachedResult, ResultKey};
 
 /// A range query whose steps do not depend on the range.
@@ -44,31 +44,32 @@ impl Evaluation<'_> {
         &self,
         cache: &ResultCache,
         query: &CacheableQuery<'_>,
-    ) -> Result<Vector, QueryError> {
+    ) -> Result<Vec<RawSeries>, QueryError> {
         let key = ResultKey::new(query, self);
-        let cached = cache.find(&key);
+        let cached = cache.find(&key).filter(|cached| cached.limits == *self.limits);
         let marks = cached.as_ref().map_or(&[][..], |cached| &cached.marks);
         let Some(changes) = self.changes_since(marks)? else {
             return self.eval_range(query.expr, query.steps);
         };
 
         let extended = cached.map_or(Ok(None), |cached| self.extend(&cached, query, &changes))?;
-        let vector = match extended {
-            Some(vector) => vector,
+        let matrix = match extended {
+            Some(matrix) => matrix,
             None => self.eval_range(query.expr, query.steps)?,
         };
 
-        if self.may_be_cached(&vector) {
+        if self.may_be_cached() {
             let result = || CachedResult {
                 steps: query.steps,
-                vector: drop_empty(vector.clone()),
+                matrix: matrix.clone(),
+                limits: *self.limits,
                 notes: self.notes.all(),
                 marks: changes.marks,
             };
-            let bytes = vector.iter().map(StepSeries::bytes).sum();
+            let bytes = matrix.iter().map(RawSeries::bytes).sum();
             cache.insert(key, bytes, self.limits.cache_bytes_max(), result);
         }
-        Ok(vector)
+        Ok(matrix)
     }
 
     /// Copies the steps that still hold, and computes the others. Returns `None` if all have to be computed.
@@ -77,7 +78,7 @@ impl Evaluation<'_> {
         cached: &CachedResult,
         query: &CacheableQuery<'_>,
         changes: &StoreChanges,
-    ) -> Result<Option<Vector>, QueryError> {
+    ) -> Result<Option<Vec<RawSeries>>, QueryError> {
         let steps = query.steps;
         let later_ms = steps.start_ms.checked_sub(cached.steps.start_ms);
         let skipped = later_ms.and_then(|ms| usize::try_from(ms / steps.step_ms).ok());
@@ -92,44 +93,34 @@ impl Evaluation<'_> {
         }
 
         let held = self.meter.memory.held();
-        let count = steps.count - copied_count;
-        let newer = StepGrid { start_ms: steps.at(copied_count), count, ..steps };
-        let computed = self.eval_range(query.expr, newer)?;
-        if !self.may_be_cached(&computed) || self.notes.all() != cached.notes {
+        let computed = self.eval_range(query.expr, steps.part(copied_count..steps.count))?;
+        if !self.may_be_cached() || self.notes.all() != cached.notes {
             self.uncount_samples(self.samples_scanned());
             self.histograms.forget_refusal();
             self.notes.forget_all();
             return self.meter.memory.settle(held, 0).map(|()| None);
         }
 
-        let mut joined: BTreeMap<&SeriesLabels, [&[f64]; 2]> = BTreeMap::new();
-        for series in &cached.vector {
-            let copied = &series.values[skipped..skipped + copied_count];
-            if !copied.iter().copied().all(is_absent) {
-                joined.insert(&series.labels, [copied, &[]]);
-            }
-        }
-        for series in &computed {
-            joined.entry(&series.labels).or_default()[1] = &series.values;
-        }
-        self.meter.check_vector_size(joined.len(), steps.count)?;
-
-        let whole = joined.into_iter().map(|(labels, [copied, computed])| {
-            let mut values = vec![ABSENT; steps.count];
-            values[..copied.len()].copy_from_slice(copied);
-            values[steps.count - computed.len()..].copy_from_slice(computed);
-            let series = StepSeries { labels: labels.clone(), values };
-            self.meter.memory.charge(series.bytes()).map(|()| series)
+        let copies = cached.matrix.iter().filter_map(|RawSeries { labels, times, values }| {
+            let [start, end] =
+                [0, copied_count].map(|step| times.partition_point(|ms| *ms < steps.at(step)));
+            let copy = || RawSeries {
+                labels: labels.clone(),
+                times: times[start..end].to_vec(),
+                values: values[start..end].to_vec(),
+            };
+            (start < end).then(copy)
         });
-        whole.collect::<Result<_, _>>().map(Some)
+        let mut matrix = copies.chain(computed).collect();
+        self.join_points(&mut matrix, held)?;
+        Ok(Some(matrix))
     }
 
-    /// Returns whether a result, which is sorted by labels, depends on nothing but the raw samples of its windows.
-    fn may_be_cached(&self, vector: &Vector) -> bool {
+    /// Returns whether the result depends on nothing but the raw samples of its windows.
+    fn may_be_cached(&self) -> bool {
         self.store.warnings().is_empty()
             && self.store.notices().is_empty()
             && self.notes.allow_caching()
-            && vector.array_windows().all(|[a, b]| a.labels != b.labels)
     }
 }
 

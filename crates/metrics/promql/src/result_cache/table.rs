@@ -2,7 +2,8 @@
 
 use super::CacheableQuery;
 use crate::context::{Evaluation, QueryAudience};
-use crate::value::{StepGrid, Vector};
+use crate::limits::QueryLimits;
+use crate::value::{RawSeries, StepGrid};
 use crate::version::PromQlVersion;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex};
@@ -31,7 +32,9 @@ pub(super) struct ResultKey {
 #[derive(Debug)]
 pub(super) struct CachedResult {
     pub(super) steps: StepGrid,
-    pub(super) vector: Vector,
+    pub(super) matrix: Vec<RawSeries>,
+    /// The limits that it was within.
+    pub(super) limits: QueryLimits,
     pub(super) notes: Vec<String>,
     /// One for each store, taken before it was read.
     pub(super) marks: Vec<ChangeMark>,

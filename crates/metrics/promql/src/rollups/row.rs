@@ -6,7 +6,9 @@ use super::{float, rounded};
 use crate::statistics::differ;
 use crate::summaries::MomentsSummary;
 use crate::value::{Sample, seconds};
+use std::ops::Range;
 use strobe_store::TimeRange;
+use xxhash_rust::xxh3::xxh3_64;
 
 /// A rollup row with at least one sample, placed in time.
 #[derive(Clone, Copy, Debug)]
@@ -60,6 +62,12 @@ struct CounterCourse {
     reset_at: Option<i64>,
 }
 
+/// The samples in which a series of two values, such as `up`, has the one that it neither begins nor ends with.
+struct Detour {
+    samples: Range<i64>,
+    value: f64,
+}
+
 impl EstimatedRow {
     pub(crate) fn time_of(&self, sample: i64) -> i64 {
         let span_ms = self.grid.end_ms - self.grid.start_ms;
@@ -86,6 +94,9 @@ impl EstimatedRow {
             let value = self.line_value(sample);
             let is_whole = [self.min, self.max, self.sum].iter().all(|field| field.fract() == 0.0);
             return if is_whole { value.round() } else { value };
+        }
+        if let Some(detour) = self.detour() {
+            return if detour.samples.contains(&sample) { detour.value } else { self.last };
         }
         if sample < self.switch_sample() { self.opening() } else { self.last }
     }
@@ -181,6 +192,28 @@ impl EstimatedRow {
         self.before.is_some_and(|before| {
             before < self.min && self.last >= self.max || before > self.max && self.last <= self.min
         })
+    }
+
+    /// Returns the detour that explains the row's sum, if it begins and ends at the same extreme.
+    fn detour(&self) -> Option<Detour> {
+        let is_between = differ(self.last, self.min) && differ(self.last, self.max);
+        if self.max <= self.min || is_between || differ(self.opening(), self.last) {
+            return None;
+        }
+        let value = if differ(self.last, self.max) { self.max } else { self.min };
+        let exact_length = (self.sum - float(self.count) * self.last) / (value - self.last);
+        let length = rounded(exact_length);
+        if !(1..self.count).contains(&length)
+            || (exact_length - float(length)).abs() > WHOLE_TOLERANCE
+        {
+            return None;
+        }
+
+        // Its time is unknown. At a fixed place, a query's steps would hit every short detour or none. So the place
+        // varies from row to row, but alike for all series.
+        let start =
+            (xxh3_64(&self.end_ms.to_le_bytes()) >> 1).cast_signed() % (self.count - length);
+        Some(Detour { samples: start..start + length, value })
     }
 
     /// Returns the first sample with the last value, if the series steps once from its opening value.
@@ -286,3 +319,6 @@ impl RowSlice<'_> {
         row.within_extremes(row.sum / float(row.count) + row.line_step() * from_middle)
     }
 }
+
+/// How far from a whole number of samples the rounding of a sum may lead.
+const WHOLE_TOLERANCE: f64 = 1e-6;

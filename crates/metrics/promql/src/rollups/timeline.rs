@@ -42,6 +42,14 @@ impl RowTimeline {
         Self { rows, resets }
     }
 
+    /// Returns when it can have samples.
+    pub(crate) fn span(&self) -> Option<TimeRange> {
+        Some(TimeRange {
+            start_ms: self.rows.first()?.bounds.start_ms,
+            end_ms: self.rows.last()?.bounds.end_ms,
+        })
+    }
+
     /// Returns the sample that an instant selector finds at the end of `lookback`.
     pub(crate) fn newest(&self, lookback: &SampleWindow<'_>) -> Option<RowSlice<'_>> {
         let at_ms = lookback.end_ms;

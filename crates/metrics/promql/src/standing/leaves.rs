@@ -138,7 +138,7 @@ fn read_undecided(
     for series in evaluation.read_stored(&matchers, leaf)? {
         // A series that has begun in this very moment is not listed, and counts from the next round.
         if let Ok(index) = list.labels.binary_search(&series.labels.without_name()) {
-            values[index] = series.values[0];
+            values[index] = series.values.at(0);
         }
     }
     Ok(())

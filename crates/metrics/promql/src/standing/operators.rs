@@ -10,6 +10,7 @@ use crate::binary::VectorMatching;
 use crate::context::Evaluation;
 use crate::error::QueryError;
 use crate::histogram::{CumulativeBucket, bucket_quantile};
+use crate::step_values::StepSlice;
 use crate::value::{ABSENT, is_absent};
 use crate::version::PromQlVersion;
 use promql_parser::parser::LabelModifier;
@@ -47,8 +48,13 @@ impl StandingRound<'_> {
         let mut columns = Vec::new();
         for group in 0..groups.output.labels.len() {
             columns.clear();
-            columns.extend(members.of(group).iter().map(|at| &vector.values[*at..=*at]));
-            values.extend(fold(aggregation, &columns, parameter, &evaluation.meter)?);
+            columns.extend(
+                members
+                    .of(group)
+                    .iter()
+                    .map(|at| StepSlice { first_step: 0, stored: &vector.values[*at..=*at] }),
+            );
+            values.push(fold(aggregation, &columns, parameter, &evaluation.meter)?.at(0));
         }
         Ok(Some(ListedVector { name: String::new(), list: Arc::clone(&groups.output), values }))
     }

@@ -97,7 +97,7 @@ impl ListedVector {
         let present = all.filter(|(_, value)| !is_absent(*value)).map(|(labels, value)| {
             let mut labels = labels.clone();
             labels.set(NAME, self.name.clone());
-            StepSeries { labels, values: vec![value] }
+            StepSeries { labels, values: vec![value].into() }
         });
         present.collect()
     }

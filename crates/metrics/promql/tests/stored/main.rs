@@ -2,11 +2,15 @@
 
 #![cfg(test)]
 
+mod churn;
+mod churn_lists;
+mod churn_world;
 mod estimates;
 #[expect(dead_code, reason = "the store's own tests use the rest")]
 #[path = "../../../../storage/store/src/test_fixtures.rs"]
 mod fixtures;
 mod handover;
+mod outages;
 mod pushdown;
 mod result_cache;
 mod rollups;

@@ -146,7 +146,7 @@ fn hosts_that_move_restart_and_change_their_labels_count_once() {
     }
 }
 
-pub(super) const QUERIES: [&str; 12] = [
+pub(super) const QUERIES: [&str; 14] = [
     "gauge",
     "timestamp(gauge)",
     "rate(counter[1m])",
@@ -157,6 +157,8 @@ pub(super) const QUERIES: [&str; 12] = [
     "max by (__name__) (last_over_time(gauge[20s]))",
     "min(quantile_over_time(0.3, gauge[30s] @ end()))",
     "group by (release) (release_info)",
+    "stddev(gauge)",
+    "quantile by (rack) (0.7, gauge)",
     "avg by (rack) (avg_over_time(gauge[2m]))",
     "max_over_time(sum(rate(counter[30s]))[1m:10s])",
 ];

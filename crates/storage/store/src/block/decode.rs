@@ -4,6 +4,7 @@
 //! [`Block::column`], or take a [`DecodedGroup`], which holds all three. Damaged bytes give an error, never
 //! a panic.
 
+use super::CachedBytes;
 use super::codec::{ByteCursor, ColumnBytes, decimal_scale, take_stored, take_times, take_values};
 use super::format::{
     BlockMeta, DIRECTORY_ENTRY_BYTES, GROUP_COLUMNS, HEADER_BYTES, MAGIC, ROWS_MAX, RegionContent,
@@ -67,6 +68,7 @@ pub(crate) struct DecodedGroup {
     valid: Vec<Option<Vec<u8>>>,
     group: ColumnGroup,
     rows: usize,
+    pub(crate) block_columns: usize,
     has_own_times: bool,
     /// Whether every row is later than the one before.
     is_ascending: bool,
@@ -220,6 +222,10 @@ impl<'a> Block<'a> {
 
     /// Returns each column's bitmap, or `None` for a column without gaps. Empty if no column has gaps.
     pub(crate) fn validity(&self) -> Result<Vec<Option<Vec<u8>>>, String> {
+        self.validity_of(0..self.columns)
+    }
+
+    fn validity_of(&self, wanted: Range<usize>) -> Result<Vec<Option<Vec<u8>>>, String> {
         // Most blocks have no gaps, and the directory shows that without a read.
         if self.has_own_times || self.regions.get(1).is_some_and(|region| region.length == 0) {
             return Ok(Vec::new());
@@ -228,10 +234,13 @@ impl<'a> Block<'a> {
         let bytes = self.region(1)?.bytes;
         let mut cursor = ByteCursor(&bytes);
         let stride = self.rows.div_ceil(8);
-        let mut columns = Vec::with_capacity(self.columns);
-        for _ in 0..self.columns {
+        let mut columns = Vec::with_capacity(wanted.len());
+        for column in 0..wanted.end {
             let [flag] = cursor.array::<1>()?;
-            columns.push(if flag == 0 { None } else { Some(cursor.slice(stride)?.to_vec()) });
+            let bitmap = if flag == 0 { None } else { Some(cursor.slice(stride)?) };
+            if column >= wanted.start {
+                columns.push(bitmap.map(<[u8]>::to_vec));
+            }
         }
         Ok(columns)
     }
@@ -333,7 +342,7 @@ impl<'a> Block<'a> {
     /// Decompresses a group into a form that outlives the block.
     pub(crate) fn decode_group(&self, index: usize) -> Result<DecodedGroup, String> {
         let group = self.group(index)?;
-        let valid = self.validity()?.into_iter().skip(group.first).take(GROUP_COLUMNS).collect();
+        let valid = self.validity_of(group.first..group.first + group.column_ranges.len())?;
         let times = self.times()?;
         Ok(DecodedGroup {
             is_ascending: times.is_sorted_by(|a, b| a < b),
@@ -341,6 +350,7 @@ impl<'a> Block<'a> {
             valid,
             group,
             rows: self.rows,
+            block_columns: self.columns,
             has_own_times: self.has_own_times,
         })
     }
@@ -460,9 +470,7 @@ impl DecodedGroup {
         let sample = |time_ms, raw| Sample { time_ms, value: kind.value(raw) };
 
         if self.has_own_times || valid.is_some() || !self.is_ascending {
-            let own_rows = self.has_own_times.then_some(self.rows);
-            let rows = RowTimes { times: &self.times, valid };
-            return self.group.column(column, own_rows, rows, &mut |time_ms, raw| {
+            return self.column(column, &mut |time_ms, raw| {
                 out.extend(bounds.contains(time_ms).then(|| sample(time_ms, raw)));
             });
         }
@@ -504,11 +512,18 @@ impl DecodedGroup {
             ..times.partition_point(|time| *time <= bounds.end_ms)
     }
 
-    /// Estimates its size in memory.
-    pub(crate) fn bytes(&self) -> usize {
-        let valid: usize = self.valid.iter().flatten().map(Vec::len).sum();
-        // The constant covers the struct, the columns' ranges, and the cache's entry.
-        self.group.bytes.len() + self.group.bits.len() + valid + 8 * self.times.len() + 768
+    /// Calls `each` with the time and the raw bits of every sample of `column`, which is in the group.
+    pub(crate) fn column(
+        &self,
+        column: usize,
+        each: &mut impl FnMut(i64, u64),
+    ) -> Result<(), String> {
+        let place = column.checked_sub(self.group.first).ok_or(NOT_HERE)?;
+        let rows = RowTimes {
+            times: &self.times,
+            valid: self.valid.get(place).and_then(Option::as_deref),
+        };
+        self.group.column(column, self.has_own_times.then_some(self.rows), rows, each)
     }
 
     #[cfg(test)]
@@ -524,9 +539,25 @@ impl DecodedGroup {
             valid: Vec::new(),
             group,
             rows: 0,
+            block_columns: 0,
             has_own_times: false,
             is_ascending: true,
         }
+    }
+}
+
+impl CachedBytes for DecodedGroup {
+    fn bytes(&self) -> usize {
+        let valid =
+            self.valid.iter().flatten().map(Vec::len).sum::<usize>() + size_of_val(&self.valid[..]);
+        let ColumnGroup { bytes, bits, column_ranges, .. } = &self.group;
+        // The constant covers the struct and the cache's entry.
+        bytes.len()
+            + bits.len()
+            + size_of_val(&column_ranges[..])
+            + valid
+            + 8 * self.times.len()
+            + 320
     }
 }
 
@@ -552,7 +583,7 @@ thread_local! {
     static RAW_VALUES: RefCell<Vec<u64>> = const { RefCell::new(Vec::new()) };
 }
 
-fn decompress(bytes: &[u8], length: usize) -> Result<Vec<u8>, String> {
+pub(crate) fn decompress(bytes: &[u8], length: usize) -> Result<Vec<u8>, String> {
     UNPACK.with_borrow_mut(|context| {
         let context = match context {
             Some(context) => context,

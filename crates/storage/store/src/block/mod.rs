@@ -21,6 +21,7 @@ mod decode;
 pub(crate) mod encode;
 mod format;
 mod gathered;
+mod lifetimes;
 mod predict;
 mod rice;
 mod rows;
@@ -30,8 +31,15 @@ mod rows;
 )]
 mod wide;
 
-pub(crate) use decode::{Block, BlockData, ColumnGroup, DecodedGroup};
+pub(crate) use decode::{Block, BlockData, ColumnGroup, DecodedGroup, decompress};
 pub(crate) use format::{BlockMeta, GROUP_COLUMNS, ROWS_MAX};
 pub(crate) use gathered::GatheredSeries;
+pub(crate) use lifetimes::ColumnLifetimes;
 pub(crate) use predict::{unzigzag, zigzag};
 pub(crate) use rows::{RowTable, Sample, TimedColumn};
+
+/// Something that is decoded from a block, and kept in a cache.
+pub(crate) trait CachedBytes {
+    /// Estimates its size in memory, with the cache's entry.
+    fn bytes(&self) -> usize;
+}

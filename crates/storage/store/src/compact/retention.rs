@@ -400,7 +400,7 @@ fn forget_expired_sections(shared: &StoreState, now_ms: i64, rollup_oldest_ms: O
         // A section with unsealed rows stays however old they are, as the head has their only readable
         // copy.
         sections.retain(|_, section| section.has_unsealed() || is_stored(section.span.end_ms));
-        resting.retain(|_, section| is_stored(section.span.end_ms));
+        resting.retain(|section| is_stored(section.span.end_ms));
         remote.forget_missing_homes(sections);
         used.extend(sections.keys().chain(resting.keys()).copied());
         state.metrics_hash = state.metrics_hashes().fold(0, u64::wrapping_add);
@@ -420,6 +420,9 @@ fn release_idle_memory(shared: &StoreState, now_ms: i64) {
     }
     shared.forget_scores();
     let evicted_schemas = shared.schemas.evict_unreferenced();
+    shared.directory.drop_idle_indexes(shared.memory.index_bytes);
+    shared.step_times_cache.drop_unused(now_ms);
+    shared.lifetime_cache.drop_unused(now_ms);
 
     // glibc keeps what these have freed, and in each thread's heap what its largest query has needed.
     if shared.block_cache.drop_unused(now_ms) || MANY_SCHEMAS <= evicted_schemas {

@@ -12,7 +12,7 @@ use super::{merge_plan, replaced};
 use crate::deletion::DeletionList;
 use crate::directory::SEGMENTS_DIR;
 use crate::error::io_error;
-use crate::read::handle::SegmentSlice;
+use crate::read::segment_view::SegmentSlice;
 use crate::segment::stored_block::{BlockSearch, StoredBlock, retain_current};
 use crate::segment::{OpenSegment, RESTORED_CUT_MS, Segment, SegmentWriter, evicted};
 use crate::state::StoreState;
@@ -203,7 +203,7 @@ impl RewriteJob {
         let cold = inputs.clone().filter(|(_, loaded)| loaded.file.is_evicted());
         evicted::prefetch(
             shared,
-            cold.map(|(it, _)| SegmentSlice { segment: Arc::clone(it), bounds: ALWAYS }),
+            &Vec::from_iter(cold.map(|(segment, _)| SegmentSlice { segment, bounds: ALWAYS })),
             source,
             &std::iter::once(schema),
         );

@@ -15,11 +15,16 @@ mod handle;
 mod interner;
 mod key;
 mod label_filter;
+mod metric_filter;
+pub(crate) mod name_index;
 mod section_schema;
+mod series_set;
 
 pub(crate) use handle::RemoteSource;
 pub use handle::{SampleBatch, SeriesHandle};
 pub(crate) use interner::NameInterner;
 pub(crate) use key::{InternedLabel, NameRef, SeriesKey, label_hash};
 pub(crate) use label_filter::LabelFilter;
+pub(crate) use metric_filter::MetricFilter;
 pub(crate) use section_schema::{REMOTE_SECTION, SectionSchema};
+pub(crate) use series_set::SeriesSet;

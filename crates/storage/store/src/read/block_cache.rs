@@ -12,7 +12,7 @@
 //! That is not so for a reader that moves on, as a rule does. It would leave groups in the cache that nobody
 //! reads again, so its reads are only counted until a group has had several.
 
-use crate::block::DecodedGroup;
+use crate::block::{CachedBytes, DecodedGroup};
 use foldhash::{HashMap, HashSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::mem;
@@ -21,8 +21,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 /// The cache, divided into shards with a lock each.
 #[derive(Debug)]
-pub(crate) struct BlockCache {
-    shards: [Mutex<CacheShard>; SHARDS],
+pub(crate) struct BlockCache<T = DecodedGroup> {
+    shards: [Mutex<CacheShard<T>>; SHARDS],
     /// The bound of one generation of one shard.
     bytes_max: usize,
     /// When [`Self::drop_unused`] last did so. Relaxed: only retention uses it.
@@ -63,11 +63,11 @@ pub(crate) struct CacheCounts {
     pub(crate) misses: u64,
 }
 
-#[derive(Debug, Default)]
-struct CacheShard {
-    young: HashMap<GroupKey, Arc<DecodedGroup>>,
+#[derive(Debug)]
+struct CacheShard<T> {
+    young: HashMap<GroupKey, Arc<T>>,
     young_bytes: usize,
-    old: HashMap<GroupKey, Arc<DecodedGroup>>,
+    old: HashMap<GroupKey, Arc<T>>,
     /// The keys of the most recently dropped generations.
     evicted: [HashSet<GroupKey>; EVICTED_GENERATIONS],
     /// How often an evicted key was asked for again.
@@ -82,7 +82,7 @@ struct ReadCounts {
     total: usize,
 }
 
-impl BlockCache {
+impl<T: CachedBytes> BlockCache<T> {
     /// Returns an empty cache that holds at most about `bytes_max` bytes.
     pub(crate) fn new(bytes_max: usize) -> Self {
         let (hits, misses) = (AtomicU64::new(0), AtomicU64::new(0));
@@ -95,8 +95,8 @@ impl BlockCache {
         &self,
         key: GroupKey,
         admission: CacheAdmission,
-        read: impl FnOnce() -> Result<DecodedGroup, String>,
-    ) -> Result<Arc<DecodedGroup>, String> {
+        read: impl FnOnce() -> Result<T, String>,
+    ) -> Result<Arc<T>, String> {
         let (BlockLocation::Segment(_, number) | BlockLocation::Young(number)) = key.block;
         // Offsets of blocks share their low bits at most by chance.
         let shard = usize::try_from(number ^ number >> 9).unwrap_or(0) % SHARDS;
@@ -153,7 +153,7 @@ impl BlockCache {
 
     #[cfg(test)]
     pub(crate) fn bytes(&self) -> usize {
-        let of = |shard: &Mutex<CacheShard>| {
+        let of = |shard: &Mutex<CacheShard<T>>| {
             let shard = shard.lock().unwrap();
             shard.young.values().chain(shard.old.values()).map(|group| group.bytes()).sum::<usize>()
         };
@@ -161,8 +161,21 @@ impl BlockCache {
     }
 }
 
-impl CacheShard {
-    fn find(&mut self, key: &GroupKey, bytes_max: usize) -> Option<Arc<DecodedGroup>> {
+impl<T> Default for CacheShard<T> {
+    fn default() -> Self {
+        Self {
+            young: HashMap::default(),
+            young_bytes: 0,
+            old: HashMap::default(),
+            evicted: Default::default(),
+            returns: 0,
+            popularity: ReadCounts::default(),
+        }
+    }
+}
+
+impl<T: CachedBytes> CacheShard<T> {
+    fn find(&mut self, key: &GroupKey, bytes_max: usize) -> Option<Arc<T>> {
         if let Some(group) = self.young.get(key) {
             return Some(Arc::clone(group));
         }
@@ -172,7 +185,7 @@ impl CacheShard {
     }
 
     /// Caches a group that was just read, unless it was evicted recently.
-    fn admit(&mut self, key: GroupKey, group: Arc<DecodedGroup>, bytes_max: usize) {
+    fn admit(&mut self, key: GroupKey, group: Arc<T>, bytes_max: usize) {
         if !self.old.is_empty() && self.evicted.iter().any(|evicted| evicted.contains(&key)) {
             self.returns += 1;
             if !self.returns.is_multiple_of(READMIT_EVERY) {
@@ -182,7 +195,7 @@ impl CacheShard {
         self.insert(key, group, bytes_max);
     }
 
-    fn insert(&mut self, key: GroupKey, group: Arc<DecodedGroup>, bytes_max: usize) {
+    fn insert(&mut self, key: GroupKey, group: Arc<T>, bytes_max: usize) {
         // A group larger than a whole generation would evict everything and still break the bound.
         let bytes = group.bytes();
         if bytes_max < bytes {

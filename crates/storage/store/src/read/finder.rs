@@ -15,9 +15,10 @@ use super::matching::CompiledMatcher;
 use crate::block::GROUP_COLUMNS;
 use crate::labels::METRIC_NAME;
 use crate::labels::is_source_identity;
-use crate::names::{NameRef, SectionSchema, label_hash};
+use crate::names::{MetricFilter, NameRef, SectionSchema, label_hash};
 use crate::segment::schema_catalog::SchemaCatalog;
 use crate::write::head::{SeriesSource, SourceState};
+use crate::write::revision::Revision;
 
 use crate::{StoreError, TimeRange};
 use foldhash::{HashMap, HashMapExt, HashSet, HashSetExt};
@@ -34,8 +35,9 @@ pub(crate) struct SeriesFinder<'a> {
     active_range: TimeRange,
     series_max: usize,
     keeps_names: bool,
-    /// The hashes of the labels that every match has.
-    required: Vec<u64>,
+    required: RequiredLabels,
+    /// The sections that the directory has listed before this are left out.
+    listed_before: Revision,
     /// The hashes of the metrics, and of the sets of them, that need not be found again.
     seen_metrics: Option<HashSet<u64>>,
     /// How many series count against `series_max` so far.
@@ -46,6 +48,13 @@ pub(crate) struct SeriesFinder<'a> {
     counts: HashMap<Vec<u64>, usize>,
     /// The locations of those series, by the same key.
     lists: HashMap<Vec<u64>, Arc<Vec<SeriesLocation>>>,
+}
+
+/// The labels that every match has.
+#[derive(Debug)]
+pub(super) struct RequiredLabels {
+    hashes: Vec<u64>,
+    pub(super) metric: MetricFilter,
 }
 
 /// The series of one source that satisfy all matchers.
@@ -65,6 +74,7 @@ pub(crate) struct SourceMatch {
 pub(crate) struct SectionMatch {
     /// The schema's id. `None` for staged remote-write series that have no section yet.
     pub(crate) id: Option<u64>,
+    span: TimeRange,
     found: MatchingColumns,
     /// The source's labels played no part, so the same columns match in other sources with this schema.
     pub(crate) is_shared: bool,
@@ -87,6 +97,7 @@ struct MatchingColumns {
 /// A section with samples in the range that is asked for.
 struct CandidateSection {
     id: u64,
+    span: TimeRange,
     /// `None` if the section rests.
     schema: Option<SectionSchema>,
     has_guests: bool,
@@ -96,10 +107,12 @@ struct CandidateSection {
 #[derive(Clone, Debug)]
 pub(crate) struct SeriesLocation {
     /// With `column`, the source of the series' name and labels.
-    schema: SectionSchema,
-    column: usize,
+    pub(super) schema: SectionSchema,
+    pub(super) column: usize,
     /// The schema id and the column of each occurrence.
     pub(crate) sections: Vec<(u64, usize)>,
+    /// About when it has samples. In a list that sources share, that is true of the first one.
+    pub(super) span: TimeRange,
 }
 
 impl<'a> SeriesFinder<'a> {
@@ -112,10 +125,9 @@ impl<'a> SeriesFinder<'a> {
     ) -> Self {
         let (known, counts, lists) = Default::default();
         let (keeps_names, counted) = (true, 0);
-        let required =
-            |it: &CompiledMatcher| Some(label_hash(&it.name, it.required_value(&it.name)?));
         Self {
-            required: matchers.iter().filter_map(required).collect(),
+            required: RequiredLabels::of(matchers),
+            listed_before: Revision::default(),
             seen_metrics: None,
             schemas,
             matchers,
@@ -135,6 +147,11 @@ impl<'a> SeriesFinder<'a> {
         Self { active_range: TimeRange::new(i64::MIN, i64::MAX), ..self }
     }
 
+    /// Leaves out the sections that a snapshot of the directory has, which the caller searches by their indexes.
+    pub(super) fn beside_snapshot(self, taken_at: Revision) -> Self {
+        Self { listed_before: taken_at, ..self }
+    }
+
     /// Stops caching schemas that come from the disk, for callers that drop each section after its visit.
     pub(crate) fn without_keeping_names(self) -> Self {
         Self { keeps_names: false, ..self }
@@ -144,6 +161,10 @@ impl<'a> SeriesFinder<'a> {
     pub(crate) fn for_metric_names(self) -> Self {
         let is_possible = self.matchers.iter().all(|matcher| matcher.name == METRIC_NAME);
         Self { seen_metrics: is_possible.then(Default::default), ..self }
+    }
+
+    pub(super) fn skips_seen_metrics(&self) -> bool {
+        self.seen_metrics.is_some()
     }
 
     /// Returns the sources that have matches, and counts their series against the limit.
@@ -170,14 +191,14 @@ impl<'a> SeriesFinder<'a> {
         let state = source.read();
         let is_seen = |seen: &mut HashSet<u64>| {
             if !seen.contains(&state.metrics_hash)
+                && state.resting.len() <= COMPARED_SECTIONS_MAX
                 && state.metrics_hashes().all(|hash| seen.contains(&hash))
             {
                 seen.insert(state.metrics_hash);
             }
             seen.contains(&state.metrics_hash) && state.remote.has_only_seen_metrics(seen)
         };
-        self.required.iter().any(|hash| !state.filter.may_have(*hash))
-            || self.seen_metrics.as_mut().is_some_and(is_seen)
+        !self.required.may_be_in(&state) || self.seen_metrics.as_mut().is_some_and(is_seen)
     }
 
     /// Returns the matches in one source.
@@ -225,7 +246,7 @@ impl<'a> SeriesFinder<'a> {
             && source_labels.value("instance").is_some();
 
         let candidates = candidates(&state, self, is_refused);
-        let end_ms = self.active_range.end_ms;
+        let range = self.active_range;
         let holds = |name: NameRef<'_>| {
             rest.iter().all(|matcher| matcher.matches_series(name, &source_labels))
         };
@@ -233,11 +254,11 @@ impl<'a> SeriesFinder<'a> {
             _ if is_refused => Vec::new(),
             Some(seen) => state
                 .remote
-                .homeless_of_new_metrics(end_ms, seen)
+                .homeless_of_new_metrics(range, seen)
                 .into_iter()
                 .filter(|key| holds(key.view()))
                 .collect(),
-            None => state.remote.homeless(end_ms, holds),
+            None => state.remote.homeless(range, holds),
         };
         self.check_limit(homeless.len())?;
 
@@ -250,10 +271,13 @@ impl<'a> SeriesFinder<'a> {
             homeless.sort_unstable_by(|a, b| a.view().cmp(&b.view()));
             let schema = SectionSchema::of_keys("", homeless.into());
             let found = MatchingColumns { schema, is_trimmed: false, columns };
-            visit(&source_labels, SectionMatch { id: None, found, is_shared: false })?;
+            visit(
+                &source_labels,
+                SectionMatch { id: None, span: TimeRange::ALL, found, is_shared: false },
+            )?;
         }
 
-        for CandidateSection { id, schema, has_guests } in candidates {
+        for CandidateSection { id, span, schema, has_guests } in candidates {
             // Guests are tested against all matchers, with the source's labels as a fallback, so their
             // result cannot be reused for another source.
             let is_shared = is_shared && !has_guests;
@@ -281,7 +305,7 @@ impl<'a> SeriesFinder<'a> {
                 self.known.entry(id).or_insert_with(|| found.clone());
             }
             if !found.columns.is_empty() {
-                visit(&source_labels, SectionMatch { id: Some(id), found, is_shared })?;
+                visit(&source_labels, SectionMatch { id: Some(id), span, found, is_shared })?;
             }
         }
         Ok(source_labels)
@@ -334,7 +358,30 @@ impl<'a> SeriesFinder<'a> {
     }
 }
 
+impl RequiredLabels {
+    pub(super) fn of(matchers: &[CompiledMatcher]) -> Self {
+        let hash = |matcher: &CompiledMatcher| {
+            Some(label_hash(&matcher.name, matcher.required_value(&matcher.name)?))
+        };
+        let metrics =
+            matchers.iter().filter(|matcher| matcher.name == METRIC_NAME).filter_map(hash);
+        Self {
+            hashes: matchers.iter().filter_map(hash).collect(),
+            metric: MetricFilter::of(metrics),
+        }
+    }
+
+    pub(super) fn may_be_in(&self, source: &SourceState) -> bool {
+        self.hashes.iter().all(|hash| source.filter.may_have(*hash))
+    }
+}
+
 impl SourceMatch {
+    /// Returns when its sections have samples.
+    pub(super) fn span(&self) -> TimeRange {
+        self.sections.iter().map(|section| section.span).fold(TimeRange::EMPTY, TimeRange::joined)
+    }
+
     fn schemas(&self) -> Vec<u64> {
         self.sections.iter().filter_map(|section| section.id).collect()
     }
@@ -369,7 +416,7 @@ impl SectionMatch {
         let MatchingColumns { schema, is_trimmed, columns } = &self.found;
         let place =
             if *is_trimmed { columns.binary_search(&column).unwrap_or(column) } else { column };
-        SeriesLocation { schema: schema.clone(), column: place, sections }
+        SeriesLocation { schema: schema.clone(), column: place, sections, span: self.span }
     }
 }
 
@@ -407,17 +454,28 @@ fn candidates(
             && is_new(section.metrics_hash)
         {
             let schema = Some(section.schema.clone());
-            all.push(CandidateSection { id, schema, has_guests: section.has_guests });
+            all.push(CandidateSection {
+                id,
+                span: section.span,
+                schema,
+                has_guests: section.has_guests,
+            });
         }
     }
 
     let in_use = all.len();
-    for (&id, resting) in &state.resting {
+    for (&id, resting) in state.resting.unlisted(finder.listed_before) {
         if overlaps(finder.range, resting.span)
+            && resting.metrics.may_have_all(finder.required.metric)
             && (resting.has_guests || !is_refused)
             && is_new(resting.metrics_hash)
         {
-            all.push(CandidateSection { id, schema: None, has_guests: resting.has_guests });
+            all.push(CandidateSection {
+                id,
+                span: resting.span,
+                schema: None,
+                has_guests: resting.has_guests,
+            });
         }
     }
 
@@ -454,6 +512,12 @@ fn distinct(sections: &[SectionMatch], enough: usize) -> usize {
 
 /// Lists each series once, in section order, so that the series of a column group are adjacent.
 fn locate(sections: &[SectionMatch]) -> Vec<SeriesLocation> {
+    if let [only] = sections
+        && only.found.schema.is_remote()
+    {
+        return only.found.columns.iter().map(|column| only.series(*column)).collect();
+    }
+
     let count = sections.iter().map(|section| section.found.columns.len()).sum();
     let mut all: Vec<SeriesLocation> = Vec::with_capacity(count);
     let mut known: HashMap<NameRef<'_>, usize> = HashMap::with_capacity(count);
@@ -463,10 +527,16 @@ fn locate(sections: &[SectionMatch]) -> Vec<SeriesLocation> {
             // A new series gets the index just past the end, so the lookup below tells new from known.
             let at = *known.entry(column).or_insert(all.len());
             match all.get_mut(at) {
-                Some(place) => place.sections.extend(section.id.map(|id| (id, index))),
+                Some(place) => {
+                    place.sections.extend(section.id.map(|id| (id, index)));
+                    place.span = place.span.joined(section.span);
+                }
                 None => all.push(section.series(index)),
             }
         }
     }
     all
 }
+
+/// A source with more resting sections is visited sooner than its metrics are compared.
+const COMPARED_SECTIONS_MAX: usize = 64;

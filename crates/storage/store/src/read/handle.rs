@@ -2,6 +2,7 @@
 
 use super::block_cache::CacheCounts;
 use super::peer_parts::PeerParts;
+use super::segment_view::SegmentView;
 use super::snapshot::StoreSnapshot;
 use crate::compact::horizon::{ResolutionFloors, RetentionHorizon};
 use crate::compact::level::{HOURS, MINUTES, RollupLevel};
@@ -10,8 +11,7 @@ use crate::labels::host_labels;
 use crate::redis::{QueryStats, RedisListing};
 use crate::segment::{OpenSegment, Segment};
 use crate::state::StoreState;
-use crate::{ChangeMark, StoreConfig, StoreCounts, StoreError, TimeRange};
-use std::cmp::Reverse;
+use crate::{ChangeMark, StoreConfig, StoreCounts, StoreError};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -29,13 +29,6 @@ pub struct Store {
     pub(crate) query: Option<Arc<QueryStats>>,
     /// What other brokers sent for that query.
     pub(crate) peer_parts: Option<Arc<PeerParts>>,
-}
-
-/// A segment, and the part of a query's range that it answers.
-#[derive(Clone)]
-pub(crate) struct SegmentSlice {
-    pub(crate) segment: Arc<Segment>,
-    pub(crate) bounds: TimeRange,
 }
 
 impl Store {
@@ -74,6 +67,11 @@ impl Store {
     /// Returns the segments of this handle's query. A handle without one sees the present state, here and below.
     pub(crate) fn segments(&self) -> Arc<Vec<Arc<Segment>>> {
         self.snapshot().map_or_else(|| self.shared.segments(), |snapshot| snapshot.segments())
+    }
+
+    pub(super) fn segment_view(&self) -> Arc<SegmentView> {
+        self.snapshot()
+            .map_or_else(|| Arc::new(SegmentView::new(self.segments())), |snapshot| snapshot.view())
     }
 
     pub(crate) fn horizon(&self) -> RetentionHorizon {
@@ -126,12 +124,12 @@ impl Store {
     }
 
     /// Returns from when a source has raw samples and minutes, locally or in Redis.
-    pub(crate) fn floors(&self, redis_listing: Option<&RedisListing>) -> ResolutionFloors {
-        let segments = self.segments();
-        let first = |step: u32| {
-            let of_step = segments.iter().filter(|segment| segment.step_ms == step);
-            of_step.map(|segment| segment.first_ms).min().unwrap_or(i64::MAX)
-        };
+    pub(super) fn floors(
+        &self,
+        view: &SegmentView,
+        redis_listing: Option<&RedisListing>,
+    ) -> ResolutionFloors {
+        let first = |step_ms| view.first_ms(step_ms);
         let in_redis = redis_listing
             .map_or(ResolutionFloors { raw_ms: i64::MAX, minutes_ms: i64::MAX }, |f| f.floors);
 
@@ -143,44 +141,6 @@ impl Store {
 
         // Minutes start no later than raw samples, or hours would answer for times that raw samples do.
         ResolutionFloors { raw_ms, minutes_ms: minutes_ms.min(in_redis.minutes_ms).min(raw_ms) }
-    }
-
-    /// Returns the segments to read for a range.
-    pub(crate) fn segments_for(
-        &self,
-        bounds: TimeRange,
-        floors: ResolutionFloors,
-    ) -> Vec<SegmentSlice> {
-        let segments = self.segments();
-
-        // Late samples are in no coarser level yet, so their segments also answer before their level's floor.
-        let reaches_back = bounds.start_ms < floors.raw_ms;
-        let through = reaches_back.then(|| [MINUTES, HOURS].map(|level| level.through(&segments)));
-        let is_late = |segment: &Segment| match through.filter(|_| segment.origin == 0) {
-            Some([raw, _]) if segment.step_ms == 0 => raw < segment.number,
-            Some([_, minutes]) if segment.step_ms == MINUTES.step_ms => {
-                segment.is_newer_than(minutes)
-            }
-            _ => false,
-        };
-
-        let mut out = Vec::new();
-        for segment in segments.iter() {
-            let mut part = floors.clip(segment.step_ms, bounds);
-            if is_late(segment) {
-                part.start_ms = bounds.start_ms;
-            }
-            if !part.is_empty() && part.overlaps(segment.first_ms, segment.last_ms) {
-                out.push(SegmentSlice { segment: Arc::clone(segment), bounds: part });
-            }
-        }
-
-        // The first sample of a time wins, and of two rollup rows the newer file's is right. Raw segments
-        // all get key 0 and keep their order.
-        out.sort_by_key(|SegmentSlice { segment, .. }| {
-            Reverse(segment.number * u64::from(segment.step_ms.min(1)))
-        });
-        out
     }
 
     /// Counts an unreadable block, logs it, and adds a warning to the query.

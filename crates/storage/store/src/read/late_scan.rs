@@ -4,10 +4,10 @@
 //! adds them by the same rules as those jobs, so its answer is the same before and after.
 
 use super::finder::SeriesLocation;
-use super::handle::SegmentSlice;
 use super::rollup_merge::RollupMerge;
 use super::rollup_scan::{add_samples, columns_of, is_remote};
 use super::scan_buffers::ScanBuffers;
+use super::segment_view::{SegmentSlice, SegmentView};
 use super::selected_part::SelectedPart;
 use crate::block::Block;
 use crate::compact::late_minutes::LateMinutes;
@@ -28,12 +28,10 @@ pub(super) struct LateScan<'a> {
 impl Store {
     /// Adds to rows that were read from hours what newer minutes have changed.
     pub(super) fn add_late_minutes(&self, scan: LateScan<'_>, own: &mut RollupMerge) {
-        let segments = self.segments();
+        let view = self.segment_view();
         let bounds = samples_of_rows(scan.bounds, own.asked_ms());
-        let late =
-            HOURS.unseen_inputs(&segments).filter(|it| bounds.overlaps(it.first_ms, it.last_ms));
-        let span =
-            TimeRange::spanning(late.flat_map(|segment| [segment.first_ms, segment.last_ms]));
+        let late = view.unseen_minutes.iter().copied().filter(|span| bounds.meets(*span));
+        let span = late.fold(TimeRange::EMPTY, TimeRange::joined);
         if span.is_empty() {
             return;
         }
@@ -52,9 +50,8 @@ impl Store {
                 step_ms: MINUTES.step_ms,
                 bounds,
             };
-            let blocks = self.find_blocks(search, &segments);
-            let LateMinutes { added, replaced } =
-                LateMinutes::among(blocks, HOURS.through(&segments));
+            let blocks = self.find_blocks(search, &view.all);
+            let LateMinutes { added, replaced } = LateMinutes::among(blocks, view.minutes_through);
 
             let rows_of = |block: &StoredBlock| {
                 let mut rows = RollupMerge::new(HOURS.step_ms.into());
@@ -85,7 +82,7 @@ impl Store {
         let bounds = samples_of_rows(scan.bounds, step_ms);
 
         // For a handle without a snapshot, this is fixed before the head is read.
-        let through = MINUTES.through(&self.segments());
+        let through = self.segment_view().raw_through;
         if !self.gather_own_raw(scan, bounds, &|segment| through < segment.number, buffers)? {
             return Ok(());
         }
@@ -95,7 +92,8 @@ impl Store {
 
         // Repeats are known by the raw samples that were rolled up, or where those are gone, by the rollups' times.
         let CountedTimes { mut times, unknown } = self.counted_times(scan, span);
-        let rolled = self.own_raw_slices(span, &|segment| segment.number <= through);
+        let view = self.segment_view();
+        let rolled = |_| own_raw_slices(&view, span, &|segment| segment.number <= through);
         buffers.begin_series(1);
         self.gather_segments(part, std::slice::from_ref(location), rolled, buffers)?;
         times.extend(buffers.gathered[0].iter().map(|sample| sample.time_ms));
@@ -125,19 +123,10 @@ impl Store {
     ) -> Result<bool, StoreError> {
         buffers.begin_series(1);
         let locations = self.gather_head(part, std::slice::from_ref(location), bounds, buffers)?;
-        self.gather_segments(part, &locations, self.own_raw_slices(bounds, is_wanted), buffers)?;
+        let view = self.segment_view();
+        let slices = |span| own_raw_slices(&view, bounds.clipped(span), is_wanted);
+        self.gather_segments(part, &locations, slices, buffers)?;
         buffers.finish_series(0)
-    }
-
-    fn own_raw_slices(
-        &self,
-        bounds: TimeRange,
-        is_wanted: &dyn Fn(&Segment) -> bool,
-    ) -> Vec<SegmentSlice> {
-        let segments = self.segments();
-        let raw = segments.iter().filter(|it| it.step_ms == 0 && it.origin == 0 && is_wanted(it));
-        let within = raw.filter(|segment| bounds.overlaps(segment.first_ms, segment.last_ms));
-        within.map(|segment| SegmentSlice { segment: Arc::clone(segment), bounds }).collect()
     }
 
     /// Returns what the rollups of any origin say about the series' samples in `span`.
@@ -197,6 +186,16 @@ struct CountedTimes {
     times: Vec<i64>,
     /// Where a rollup does not say which samples it counts.
     unknown: Vec<TimeRange>,
+}
+
+fn own_raw_slices<'v>(
+    view: &'v SegmentView,
+    bounds: TimeRange,
+    is_wanted: &dyn Fn(&Segment) -> bool,
+) -> Vec<SegmentSlice<'v>> {
+    let own =
+        view.overlapping(0, bounds).filter(|segment| segment.origin == 0 && is_wanted(segment));
+    own.map(|segment| SegmentSlice { segment, bounds }).collect()
 }
 
 /// Returns the times of the samples that go into the rows within `rows`.

@@ -1,17 +1,21 @@
 //! Answers which label names and label values exist.
 //!
 //! The schemas serve as the index. Each is visited once, however many hosts have it, and no list of series
-//! is built. So the cost grows with a fleet's labels, not with its series.
+//! is built. So the cost grows with a fleet's labels, not with its series. Pushed series that have ended are found
+//! by [`super::index_search`]. A text counts once one of its series is known to have existed in the range.
 
 use super::finder::{SectionMatch, SeriesFinder};
+use super::index_search::GroupMatch;
 use super::matching::CompiledMatcher;
+use super::presence::PresenceCheck;
 use super::selected_part::SelectedPart;
 use crate::labels::METRIC_NAME;
-use crate::segment::schema_catalog::SchemaCatalog;
 use crate::write::head::SeriesSource;
+use crate::write::revision::Revision;
 use crate::{LabelMatcher, ScanLimits, Store, StoreError, TimeRange};
-use foldhash::{HashMap, HashMapExt, HashSet, HashSetExt};
+use foldhash::{HashSet, HashSetExt};
 use serde::{Deserialize, Serialize};
+use std::ops::Range;
 use std::sync::Arc;
 use strobe_wire::schema::Labels;
 
@@ -27,10 +31,13 @@ pub struct LabelQuestion {
 /// The names or values found so far, each once.
 struct LabelTexts<'a> {
     question: &'a LabelQuestion,
+    store: &'a Store,
+    range: TimeRange,
+    presence: PresenceCheck<'a>,
     found: HashSet<String>,
     bytes: usize,
-    /// For each visited schema, a column that inherits the wanted label from its source.
-    visited: HashMap<u64, Option<usize>>,
+    /// The schemas whose own texts have all been found.
+    visited: HashSet<u64>,
 }
 
 /// A series in which a name or value was seen for the first time.
@@ -39,6 +46,25 @@ struct ExampleSeries<'s> {
     source_labels: &'s Arc<Labels>,
     section: &'s SectionMatch,
     column: usize,
+}
+
+impl LabelQuestion {
+    /// Checks an answer that was put together from several.
+    ///
+    /// # Errors
+    /// It exceeds `bytes_max`.
+    #[doc(hidden)]
+    pub fn check_size(&self, texts: &[String]) -> Result<(), StoreError> {
+        self.check_bytes(texts.iter().map(|text| text.len() + SEPARATORS).sum())
+    }
+
+    fn check_bytes(&self, bytes: usize) -> Result<(), StoreError> {
+        if bytes > self.bytes_max {
+            Err(StoreError::LabelBytesMax { max: self.bytes_max })
+        } else {
+            Ok(())
+        }
+    }
 }
 
 impl Store {
@@ -53,12 +79,13 @@ impl Store {
         range: TimeRange,
     ) -> Result<Vec<String>, StoreError> {
         self.warn_of_gaps(range);
-        let mut texts = LabelTexts::new(question);
-        let sources = |compiled: &_| {
-            self.sources_for(compiled).into_iter().chain(self.peer_sources()).collect()
-        };
-        let schemas = &self.shared.schemas;
-        texts.search(schemas, matchers, range, sources, &mut |_| {})?;
+        let compiled = matchers.iter().map(CompiledMatcher::new).collect::<Result<Vec<_>, _>>()?;
+        let mut places = self.places_for(&compiled, range);
+        places.sources.extend(self.peer_sources());
+
+        let mut texts = LabelTexts::new(self, question, range);
+        self.search_groups(&places.groups, &compiled, range, &mut |group| texts.add_group(&group))?;
+        texts.search(&compiled, &places.sources, places.taken_at, &mut |_| {})?;
 
         let mut found: Vec<String> = texts.found.into_iter().collect();
         found.sort_unstable();
@@ -87,9 +114,14 @@ impl Store {
             }
         };
 
-        let sources = |compiled: &_| self.sources_for(compiled);
-        let schemas = &self.shared.schemas;
-        LabelTexts::new(question).search(schemas, matchers, range, sources, &mut show)?;
+        let compiled = matchers.iter().map(CompiledMatcher::new).collect::<Result<Vec<_>, _>>()?;
+        let sources = self.sources_for(&compiled);
+        LabelTexts::new(self, question, range).search(
+            &compiled,
+            &sources,
+            Revision::default(),
+            &mut show,
+        )?;
         Ok(parts)
     }
 
@@ -132,122 +164,187 @@ impl Store {
         range: TimeRange,
         limits: &ScanLimits,
     ) -> Result<Vec<Labels>, StoreError> {
-        let parts = self.select(matchers, range, limits)?;
+        let parts = self.select_existing(matchers, range, limits)?;
         Ok(parts.iter().flat_map(|part| (0..part.len()).map(|at| part.labels(at))).collect())
     }
 }
 
 impl<'a> LabelTexts<'a> {
-    fn new(question: &'a LabelQuestion) -> Self {
-        Self { question, found: HashSet::new(), bytes: 0, visited: HashMap::new() }
+    fn new(store: &'a Store, question: &'a LabelQuestion, range: TimeRange) -> Self {
+        let presence = PresenceCheck::new(store, range);
+        Self {
+            question,
+            store,
+            range,
+            presence,
+            found: HashSet::new(),
+            bytes: 0,
+            visited: HashSet::new(),
+        }
     }
 
-    /// Collects the names or values, and calls `show` for each series that adds a new one.
+    /// Collects the texts of the sections that were not listed before `taken_at`, and calls `show` for each series
+    /// that adds a new one.
     fn search(
         &mut self,
-        schemas: &SchemaCatalog,
-        matchers: &[LabelMatcher],
-        range: TimeRange,
-        sources: impl FnOnce(&[CompiledMatcher]) -> Vec<Arc<SeriesSource>>,
+        matchers: &[CompiledMatcher],
+        sources: &[Arc<SeriesSource>],
+        taken_at: Revision,
         show: &mut dyn FnMut(ExampleSeries<'_>),
     ) -> Result<(), StoreError> {
-        let compiled = matchers.iter().map(CompiledMatcher::new).collect::<Result<Vec<_>, _>>()?;
-        let mut finder =
-            SeriesFinder::new(schemas, &compiled, range, usize::MAX).without_keeping_names();
-
+        let finder =
+            SeriesFinder::new(&self.store.shared.schemas, matchers, self.range, usize::MAX);
+        let mut finder = finder.without_keeping_names().beside_snapshot(taken_at);
         if self.question.values_of.as_deref() == Some(METRIC_NAME) {
             finder = finder.for_metric_names();
         }
-        for source in sources(&compiled) {
-            if finder.rules_out(&source) {
+
+        let skips_metrics = finder.skips_seen_metrics();
+        for source in sources {
+            if finder.rules_out(source) {
                 continue;
             }
-            finder.visit(&source, &mut |source_labels, section| {
+            finder.visit(source, &mut |source_labels, section| {
                 let mut show = |column| {
-                    show(ExampleSeries {
-                        source: &source,
-                        source_labels,
-                        section: &section,
-                        column,
-                    });
+                    show(ExampleSeries { source, source_labels, section: &section, column })
                 };
-                let schema = section.id.filter(|_| section.is_shared);
-
-                // The columns' own labels were collected at the first source with this schema.
-                let inheriting = match schema.and_then(|schema| self.visited.get(&schema)) {
-                    Some(inheriting) => *inheriting,
-                    None => self.add_columns(&section, &mut show)?,
-                };
-                if let Some(schema) = schema {
-                    self.visited.insert(schema, inheriting);
-                }
-
-                // A source's label counts only if some matching series does not override it.
-                if let Some(column) = inheriting
-                    && self.add_labels(source_labels)?
-                {
-                    show(column);
-                }
-                Ok(())
+                self.add_own_labels(source, &section, skips_metrics, &mut show)?;
+                self.add_source_labels(source, source_labels, &section, &mut show)
             })?;
         }
         Ok(())
     }
 
-    /// Collects the columns' own labels. Returns a column that inherits the wanted label from its source.
-    fn add_columns(
+    fn add_own_labels(
         &mut self,
+        source: &SeriesSource,
         section: &SectionMatch,
+        skips_metrics: bool,
         show: &mut dyn FnMut(usize),
-    ) -> Result<Option<usize>, StoreError> {
-        let mut inheriting = None;
-        for (index, column) in section.columns() {
-            let is_new = match self.question.values_of.as_deref() {
-                Some(METRIC_NAME) => self.add(column.metric())?,
-                None => {
-                    inheriting = inheriting.or(Some(index));
+    ) -> Result<(), StoreError> {
+        let mut schema = section.id.filter(|_| section.is_shared);
+        if schema.is_some_and(|schema| self.visited.contains(&schema)) {
+            return Ok(());
+        }
 
-                    let is_new = self.add(METRIC_NAME)?;
-                    column.labels().try_fold(is_new, |new, (name, _)| {
-                        self.add(name).map(|added| new | added)
-                    })?
-                }
-                Some(name) => match column.value(name) {
-                    Some(value) => self.add(value)?,
-                    None => {
-                        inheriting = inheriting.or(Some(index));
-                        false
-                    }
-                },
-            };
-            if is_new {
-                show(index);
+        let question = self.question;
+        for (column, series) in section.columns() {
+            let own = series.labels().map(|(name, value)| (name.as_str(), value.as_str()));
+            let texts =
+                wanted_texts(question, [(METRIC_NAME, series.metric())].into_iter().chain(own));
+            if texts.clone().all(|text| self.found.contains(text)) {
+                continue;
+            }
+
+            // A finder that skips the metrics which it has seen would offer no second series of this one.
+            if skips_metrics || self.exists(source, section, column) {
+                self.add_all(texts)?;
+                show(column);
+            } else {
+                schema = None;
             }
         }
-        Ok(inheriting)
+        self.visited.extend(schema);
+        Ok(())
     }
 
-    /// Returns whether any of them was new.
-    fn add_labels(&mut self, labels: &Labels) -> Result<bool, StoreError> {
+    fn add_source_labels(
+        &mut self,
+        source: &SeriesSource,
+        labels: &Labels,
+        section: &SectionMatch,
+        show: &mut dyn FnMut(usize),
+    ) -> Result<(), StoreError> {
         let question = self.question;
-        match &question.values_of {
-            Some(name) => labels.value(name).map_or(Ok(false), |value| self.add(value)),
-            None => labels.0.iter().try_fold(false, |new, (name, _)| Ok(new | self.add(name)?)),
+        let texts = wanted_texts(
+            question,
+            labels.0.iter().map(|(name, value)| (name.as_str(), value.as_str())),
+        );
+        if texts.clone().all(|text| self.found.contains(text)) {
+            return Ok(());
+        }
+
+        // A source's label counts only if some matching series does not override it.
+        let wanted = question.values_of.as_deref();
+        let mut inheriting = section
+            .columns()
+            .filter(|(_, series)| wanted.is_none_or(|name| series.value(name).is_none()));
+        let Some((column, _)) =
+            inheriting.find(|(column, _)| self.exists(source, section, *column))
+        else {
+            return Ok(());
+        };
+        show(column);
+        self.add_all(texts)
+    }
+
+    fn exists(&mut self, source: &SeriesSource, section: &SectionMatch, column: usize) -> bool {
+        section.id.is_none_or(|schema| self.presence.exists(source, schema, column))
+    }
+
+    fn add_group(&mut self, group: &GroupMatch<'_>) -> Result<(), StoreError> {
+        let index = group.index;
+        match self.question.values_of.as_deref() {
+            None => {
+                index.names().try_for_each(|(name, labels)| self.add_indexed(group, name, labels))
+            }
+            Some(name) => index.labels_named(name).try_for_each(|label| {
+                self.add_indexed(group, index.value(label), label..label + 1)
+            }),
         }
     }
 
-    fn add(&mut self, text: &str) -> Result<bool, StoreError> {
-        if self.found.contains(text) {
-            return Ok(false);
+    /// Adds a text if a matching series has one of these labels.
+    fn add_indexed(
+        &mut self,
+        group: &GroupMatch<'_>,
+        text: &str,
+        labels: Range<usize>,
+    ) -> Result<(), StoreError> {
+        let mut matching =
+            group.index.runs_of(labels).flat_map(|run| group.series.within(run)).peekable();
+        if matching.peek().is_none() || self.found.contains(text) {
+            return Ok(());
         }
 
-        self.bytes = self.bytes.saturating_add(text.len() + SEPARATORS);
-        if self.question.bytes_max < self.bytes {
-            return Err(StoreError::LabelBytesMax { max: self.question.bytes_max });
+        let exists = |series: usize| {
+            let section = group.index.section_of(series);
+            let listed = &group.sections[section];
+            let column = series - group.index.series_of(section).start;
+            self.range.covers(listed.span)
+                || listed
+                    .source
+                    .upgrade()
+                    .is_some_and(|source| self.presence.exists(&source, listed.schema, column))
+        };
+        if group.is_within_range || matching.any(exists) {
+            self.add_all([text].into_iter())
+        } else {
+            Ok(())
         }
-        self.found.insert(text.to_owned());
-        Ok(true)
     }
+
+    fn add_all(&mut self, texts: impl Iterator<Item: AsRef<str>>) -> Result<(), StoreError> {
+        for text in texts {
+            let text = text.as_ref();
+            if self.found.insert(text.to_owned()) {
+                self.bytes = self.bytes.saturating_add(text.len() + SEPARATORS);
+            }
+        }
+        self.question.check_bytes(self.bytes)
+    }
+}
+
+/// Returns the names of these labels, or the value of the one that is asked for.
+fn wanted_texts<'t>(
+    question: &LabelQuestion,
+    labels: impl Iterator<Item = (&'t str, &'t str)> + Clone,
+) -> impl Iterator<Item = &'t str> + Clone {
+    let wanted = question.values_of.as_deref();
+    let texts = labels.filter_map(move |(name, value)| {
+        wanted.map_or(Some(name), |wanted| (name == wanted).then_some(value))
+    });
+    texts.take(if wanted.is_some() { 1 } else { usize::MAX })
 }
 
 /// In an answer a text has two quotes and a comma.

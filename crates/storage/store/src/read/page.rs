@@ -127,7 +127,9 @@ impl Store {
             }
         }
 
-        let parts = self.select(&request.matchers, request.range, &request.limits)?;
+        let select =
+            if request.depth == PageDepth::Names { Self::select_existing } else { Self::select };
+        let parts = select(self, &request.matchers, request.range, &request.limits)?;
         self.fill_page(page, parts, request, bytes_max, is_abandoned)
     }
 

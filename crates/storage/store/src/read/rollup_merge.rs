@@ -15,14 +15,16 @@
 
 use super::rollup_rows::RowsByTime;
 use crate::TimeRange;
-use crate::block::{Block, GROUP_COLUMNS};
+use crate::block::{Block, DecodedGroup, GROUP_COLUMNS};
 use crate::compact::bucket::{
     COUNT, LAST, ROLLUP_FIELDS, RollupBucket, SUM, decode_plain_tag, decode_step,
 };
 use crate::compact::level::step_end;
-use crate::segment::sample_times::first_in_step;
-use crate::segment::sample_times::{column_in_trailer, latest_in_step};
+use crate::segment::sample_times::column_in_trailer;
+use crate::segment::step_times::StepTimes;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use strobe_wire::schema::STALE;
 
 /// The rows of one series. Add one store's rows, [`Self::fold`] them, then [`Self::join`] other stores.
@@ -33,6 +35,16 @@ pub(crate) struct RollupMerge {
     /// Tagged rows, by step and time.
     steps: BTreeMap<i64, RowsByTime>,
     plain: RowsByTime,
+}
+
+/// One series in a rollup block.
+pub(super) struct RollupColumn<'a> {
+    /// The series is the `column`th of `columns`.
+    pub(super) column: usize,
+    pub(super) columns: usize,
+    /// The columns of the block, which has several for each series.
+    pub(super) block_columns: usize,
+    pub(super) times: Option<&'a StepTimes>,
 }
 
 /// A row, with the step that it covers or 0.
@@ -82,11 +94,24 @@ impl RollupMerge {
         bounds: TimeRange,
         sample_times: &[i64],
     ) -> Result<(), String> {
-        let (times, valid) = (block.times()?, block.validity()?);
+        let times = StepTimes::new(sample_times, block.meta.step_ms);
+        let series =
+            RollupColumn { column, columns, block_columns: block.columns, times: Some(&times) };
+        self.add_column(&series, bounds, &mut |group| block.decode_group(group).map(Arc::new))
+    }
+
+    /// Adds the rows of one series. `load_group` returns its block's groups by index.
+    pub(super) fn add_column(
+        &mut self,
+        series: &RollupColumn<'_>,
+        bounds: TimeRange,
+        load_group: &mut dyn FnMut(usize) -> Result<Arc<DecodedGroup>, String>,
+    ) -> Result<(), String> {
+        let RollupColumn { column, columns, block_columns, times } = *series;
 
         // A page has a column of tags after each series' fields. A stored block has one for all series.
         let own = columns * (ROLLUP_FIELDS + 1);
-        let (stride, steps) = match block.columns {
+        let (stride, steps) = match block_columns {
             all if all == own => {
                 (ROLLUP_FIELDS + 1, Some(column * (ROLLUP_FIELDS + 1) + ROLLUP_FIELDS))
             }
@@ -96,28 +121,31 @@ impl RollupMerge {
             ),
         };
 
-        let mut cells: [Vec<(i64, f64)>; ROLLUP_FIELDS + 1] = Default::default();
+        let mut cells: Vec<(i64, f64)> = Vec::with_capacity(USUAL_CELLS);
+        let mut places = [const { 0..0 }; ROLLUP_FIELDS + 1];
+        let mut group_index = column * stride / GROUP_COLUMNS;
+        let mut group = load_group(group_index)?;
         let wanted = (0..ROLLUP_FIELDS).map(|field| column * stride + field).chain(steps);
-        for adjacent in Vec::from_iter(wanted.enumerate())
-            .chunk_by(|a, b| a.1 / GROUP_COLUMNS == b.1 / GROUP_COLUMNS)
-        {
-            let group = block.group(adjacent[0].1 / GROUP_COLUMNS)?;
-            for &(field, column) in adjacent {
-                let cells = &mut cells[field];
-                cells.reserve(times.len());
-                block.column(&group, column, &times, &valid, &mut |time, raw| {
-                    if bounds.contains(time) {
-                        cells.push((time, f64::from_bits(raw)));
-                    }
-                })?;
+        for (place, column) in places.iter_mut().zip(wanted) {
+            if column / GROUP_COLUMNS != group_index {
+                group_index = column / GROUP_COLUMNS;
+                group = load_group(group_index)?;
             }
+            place.start = cells.len();
+            group.column(column, &mut |time, raw| {
+                if bounds.contains(time) {
+                    cells.push((time, f64::from_bits(raw)));
+                }
+            })?;
+            place.end = cells.len();
         }
 
         // Each column ascends in time, but may have gaps. Reading them side by side finds each bucket once.
-        let [mut fields @ .., mut tags] = cells.each_ref().map(Vec::as_slice);
+        let [mut fields @ .., mut tags] = places.map(|place| &cells[place]);
         while let Some(time) = fields.iter().filter_map(|cells| Some(cells.first()?.0)).min() {
             tags = &tags[tags.iter().take_while(|cell| cell.0 < time).count()..];
             let tag = tags.first().filter(|cell| cell.0 == time).map_or(0.0, |cell| cell.1);
+            let listed = times.and_then(|times| times.ending_at(time));
             let row = self.row(decode_step(tag), time);
             for (field, cells) in fields.iter_mut().enumerate() {
                 let Some(&(_, value)) = cells.first().filter(|cell| cell.0 == time) else {
@@ -125,17 +153,19 @@ impl RollupMerge {
                 };
                 *cells = &cells[1..];
                 if field == COUNT && value > 0.0 {
-                    match first_in_step(sample_times, time, block.meta.step_ms.into(), value) {
-                        Some(first_ms) => row.first_ms = row.first_ms.min(first_ms),
+                    // The first listed sample is the first only if all are listed.
+                    match listed.filter(|listed| listed.count >= value) {
+                        Some(listed) => row.first_ms = row.first_ms.min(listed.first_ms),
                         None => row.merge_plain_tag(time, tag),
                     }
                 }
 
                 // The times leave out stale markers, so one is taken to follow the last sample at once.
-                let listed = || latest_in_step(sample_times, time, block.meta.step_ms.into());
                 let delay_ms = i64::from(value.to_bits() == STALE);
-                let sample_ms =
-                    || decode_plain_tag(time, tag).or_else(|| Some(time.min(listed()? + delay_ms)));
+                let sample_ms = || {
+                    decode_plain_tag(time, tag)
+                        .or_else(|| Some(time.min(listed?.last_ms + delay_ms)))
+                };
                 match (field == LAST).then(sample_ms).flatten() {
                     Some(sample_ms) => row.merge_last(sample_ms, value),
                     None => row.merge(time, field, value),
@@ -239,7 +269,11 @@ impl RollupMerge {
     }
 
     /// Returns everything as rows of the requested step.
-    pub(super) fn requested_rows(&self) -> RowsByTime {
+    pub(super) fn requested_rows(&self) -> Cow<'_, RowsByTime> {
+        if self.steps.is_empty() {
+            return Cow::Borrowed(&self.plain);
+        }
+
         let mut out = RowsByTime::new(self.asked_ms);
         for (step_ms, rows) in &self.steps {
             for (time, &(mut row)) in rows.iter() {
@@ -250,7 +284,7 @@ impl RollupMerge {
             }
         }
         add_rows(&mut out, &self.plain, self.asked_ms);
-        out
+        Cow::Owned(out)
     }
 
     /// Returns the rows with their tags, for a broker that will merge them with others.
@@ -316,6 +350,9 @@ fn add_rows(rows: &mut RowsByTime, sent: &RowsByTime, step_ms: i64) {
         *rows.get_or_insert(time, row) = row;
     }
 }
+
+/// The fields of a few rows. glibc hands out up to 1 KiB from a list of the thread's own.
+const USUAL_CELLS: usize = 60;
 
 #[cfg(test)]
 mod tests {

@@ -4,21 +4,23 @@
 //! is rolled up while it is read: minutes into hours, raw samples into either. So is the last row, if the range
 //! ends inside it. Rows of several stores are merged by [`super::rollup_merge`].
 
+use super::block_cache::{BlockLocation, CacheAdmission, GroupKey};
 use super::finder::SeriesLocation;
-use super::handle::SegmentSlice;
 use super::late_scan::LateScan;
-use super::rollup_merge::RollupMerge;
+use super::rollup_merge::{RollupColumn, RollupMerge};
+use super::scan::LazyBlock;
 use super::scan_buffers::ScanBuffers;
+use super::segment_view::SegmentSlice;
 use super::selected_part::SelectedPart;
-use crate::block::{Block, BlockData};
-use crate::compact::bucket::{RollupBucket, encode_plain_tag, encode_step};
+use crate::block::{Block, BlockData, GROUP_COLUMNS};
+use crate::compact::bucket::{ROLLUP_FIELDS, RollupBucket, encode_plain_tag, encode_step};
 use crate::compact::level::{HOURS, MINUTES, MergedWindows, RollupLevel, step_end};
 use crate::redis::RedisListing;
 use crate::segment::evicted::prefetch;
+use crate::segment::{FooterEntry, OpenSegment};
 use crate::write::head::{SeriesSource, SourceOrigin};
 use crate::{Store, StoreError, TimeRange};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// The rollup rows of one series. Each covers the step that ends at its time.
 #[derive(Clone, Debug, Default)]
@@ -66,6 +68,18 @@ struct LevelScan<'a> {
     location: &'a SeriesLocation,
     level: RollupLevel,
     bounds: TimeRange,
+    /// When the series has samples.
+    span: TimeRange,
+    admission: CacheAdmission,
+}
+
+/// One series in a stored block.
+#[derive(Clone, Copy)]
+struct StoredColumn<'a> {
+    loaded: &'a OpenSegment,
+    entry: &'a FooterEntry,
+    block: BlockLocation,
+    column: usize,
 }
 
 impl Store {
@@ -185,6 +199,7 @@ impl Store {
         let local = if self.is_handed_over() { TimeRange::EMPTY } else { range };
         let mut from_ms = local.start_ms;
         let coarse = step_ms == i64::from(HOURS.step_ms);
+        let span = stored_span(&part.source, location);
         for level in [HOURS, MINUTES] {
             if level == HOURS && !coarse {
                 continue;
@@ -203,7 +218,14 @@ impl Store {
             if to_ms < from_ms {
                 continue;
             }
-            let scan = LevelScan { part, location, level, bounds: TimeRange::new(from_ms, to_ms) };
+            let scan = LevelScan {
+                part,
+                location,
+                level,
+                bounds: TimeRange::new(from_ms, to_ms),
+                span,
+                admission: buffers.admission,
+            };
             self.add_level_rows(scan, &mut own, &mut others)?;
             if level == HOURS {
                 self.add_late_minutes(LateScan { part, location, bounds: scan.bounds }, &mut own);
@@ -244,29 +266,28 @@ impl Store {
         own: &mut RollupMerge,
         others: &mut Vec<RollupMerge>,
     ) -> Result<(), StoreError> {
-        let LevelScan { part, location, level, bounds } = scan;
+        let LevelScan { part, location, level, bounds, .. } = scan;
         let mut windows = MergedWindows::default();
         let mut adopted: BTreeMap<u64, (MergedWindows, RollupMerge)> = BTreeMap::new();
 
-        let segments = self.segments();
-        let overlapping = segments.iter().filter(|segment| {
-            let overlaps = bounds.overlaps(segment.first_ms, segment.last_ms);
-            segment.step_ms == level.step_ms && overlaps
-        });
-
         // If late rows had a window rolled up again, only the newest file counts.
-        let mut overlapping: Vec<_> = overlapping.collect();
+        let view = self.segment_view();
+        let rows = bounds.clipped(scan.span.padded(level.step_ms.into()));
+        let mut overlapping = Vec::from_iter(view.overlapping(level.step_ms, rows));
         overlapping.sort_by_key(|segment| std::cmp::Reverse(segment.number));
-        let ranges =
-            overlapping.iter().map(|segment| SegmentSlice { segment: Arc::clone(segment), bounds });
-        prefetch(
-            &self.shared,
-            ranges,
-            part.source.id,
-            &location.sections.iter().map(|section| section.0),
-        );
-        for segment in overlapping {
+
+        let mut is_prefetched = false;
+        for segment in &overlapping {
             let Some(loaded) = self.open_segment(segment) else { continue };
+            if loaded.file.is_evicted() && !std::mem::replace(&mut is_prefetched, true) {
+                let slices = overlapping.iter().map(|segment| SegmentSlice { segment, bounds });
+                prefetch(
+                    &self.shared,
+                    &Vec::from_iter(slices),
+                    part.source.id,
+                    &location.sections.iter().map(|(schema, _)| *schema),
+                );
+            }
 
             // Adopted rows may duplicate this store's, so they are collected apart and joined later.
             let (windows, rows) = if segment.origin == 0 {
@@ -278,18 +299,13 @@ impl Store {
             };
 
             for &(schema, column) in &location.sections {
-                let columns = columns_of(&part.source, schema);
                 for entry in loaded.blocks(part.source.id, schema, bounds) {
                     if !windows.insert(schema, level.window_start(entry.first_ms)) {
                         continue;
                     }
-                    let data = BlockData::File(&loaded.file, entry.offset, entry.length);
-                    let times = location.is_remote().then(|| loaded.column_times(entry, column));
-                    let times = times.flatten().unwrap_or_default();
-                    let read = Block::open(data).and_then(|block| {
-                        rows.add_timed_block(&block, column, columns, bounds, &times)
-                    });
-                    if let Err(why) = read {
+                    let block = BlockLocation::Segment(segment.cache_id, entry.offset);
+                    let stored = StoredColumn { loaded: &loaded, entry, block, column };
+                    if let Err(why) = self.add_stored_rows(scan, stored, rows) {
                         self.report_corrupt(&segment.path, entry.offset, &why);
                     }
                 }
@@ -313,6 +329,43 @@ impl Store {
         Ok(())
     }
 
+    /// Adds the rows of one block, through the caches: its other series, and the next query, want the same.
+    fn add_stored_rows(
+        &self,
+        scan: LevelScan<'_>,
+        stored: StoredColumn<'_>,
+        rows: &mut RollupMerge,
+    ) -> Result<(), String> {
+        let StoredColumn { loaded, entry, block, column } = stored;
+        let mut lazy =
+            LazyBlock::new(BlockData::File(&loaded.file, entry.offset, entry.length), block);
+        let mut load_group = |group| lazy.group(group, &self.shared.block_cache, scan.admission);
+        let first_group = load_group(column * ROLLUP_FIELDS / GROUP_COLUMNS)?;
+
+        // Rollups of agents and of earlier versions have no times. Their rows are then taken to fill their steps.
+        let times = scan.location.is_remote().then(|| {
+            let group = column / GROUP_COLUMNS;
+            let read =
+                || loaded.step_times(entry, group, scan.level.step_ms).ok_or_else(String::new);
+            self.shared
+                .step_times_cache
+                .find_or_read(GroupKey { block, group }, scan.admission, read)
+                .ok()
+        });
+        let times = times.flatten();
+
+        let series = RollupColumn {
+            column,
+            columns: columns_of(&scan.part.source, entry.schema),
+            block_columns: first_group.block_columns,
+            times: times.as_ref().and_then(|times| times.0.get(column % GROUP_COLUMNS)),
+        };
+        let mut first_group = Some(first_group);
+        rows.add_column(&series, scan.bounds, &mut |group| {
+            first_group.take().map_or_else(|| load_group(group), Ok)
+        })
+    }
+
     /// Adds one store's rollup rows from Redis, skipping windows that were read already.
     fn add_redis_rows(
         &self,
@@ -321,7 +374,7 @@ impl Store {
         windows: &mut MergedWindows,
         merged: &mut RollupMerge,
     ) -> Result<(), StoreError> {
-        let LevelScan { part, location, level, bounds } = scan;
+        let LevelScan { part, location, level, bounds, .. } = scan;
         let wanted = |schema| location.sections.iter().any(|section| section.0 == schema);
         let ranges = |step| if step == level.step_ms { bounds } else { TimeRange::EMPTY };
 
@@ -441,16 +494,24 @@ pub(super) fn add_samples(
 /// Returns whether a series came by remote-write, and so has no sequence numbers.
 pub(super) fn is_remote(source: &SeriesSource, location: &SeriesLocation) -> bool {
     let state = source.read();
-    location.sections.iter().all(|(schema, _)| {
-        let resting = || state.resting.get(schema).is_some_and(|section| section.is_remote);
-        state.sections.get(schema).map_or_else(resting, |section| section.is_remote())
-    })
+    location
+        .sections
+        .iter()
+        .all(|(schema, _)| state.shape_of(*schema).is_some_and(|shape| shape.is_remote))
 }
 
 pub(super) fn columns_of(source: &SeriesSource, schema: u64) -> usize {
+    source.read().shape_of(schema).map_or(0, |shape| shape.columns)
+}
+
+/// Returns a time outside of which a series' sections have no samples.
+fn stored_span(source: &SeriesSource, location: &SeriesLocation) -> TimeRange {
     let state = source.read();
-    let resting = || state.resting.get(&schema).map_or(0, |section| section.columns as usize);
-    state.sections.get(&schema).map_or_else(resting, |section| section.schema.width())
+    let spans = location
+        .sections
+        .iter()
+        .map(|(schema, _)| state.shape_of(*schema).map_or(TimeRange::ALL, |shape| shape.span));
+    spans.fold(TimeRange::EMPTY, TimeRange::joined)
 }
 
 const MAY_REPEAT: &str = "two brokers stored a series for the same time: a sample that was sent to both counts twice in \

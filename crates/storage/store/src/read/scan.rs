@@ -2,9 +2,9 @@
 
 use super::block_cache::{BlockCache, BlockLocation, CacheAdmission, GroupKey};
 use super::finder::SeriesLocation;
-use super::handle::SegmentSlice;
 use super::relocation::relocate;
 use super::scan_buffers::ScanBuffers;
+use super::segment_view::SegmentSlice;
 use super::selected_part::SelectedPart;
 use crate::block::{Block, BlockData, DecodedGroup, GROUP_COLUMNS, GatheredSeries, Sample};
 use crate::compact::bucket::{LAST, ROLLUP_FIELDS};
@@ -16,7 +16,7 @@ use crate::write::section::{HeadSection, YoungBlock};
 use crate::{Store, StoreError, TimeRange};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use strobe_wire::schema::{ColumnKind, Labels};
 
 /// A column to read, and the index of the series buffer that receives its samples.
@@ -26,6 +26,15 @@ pub(crate) struct WantedColumn {
     pub(super) series: usize,
 }
 
+/// The columns to read from one section's stored blocks.
+struct WantedSection {
+    id: u64,
+    span: TimeRange,
+    /// A schema with the kinds of its columns.
+    kinds: Option<Cow<'static, SectionSchema>>,
+    wanted: Vec<WantedColumn>,
+}
+
 /// One buffer for each series, and how many samples they may hold together.
 pub(crate) struct SampleSink<'a> {
     pub(crate) out: &'a mut [GatheredSeries],
@@ -33,7 +42,7 @@ pub(crate) struct SampleSink<'a> {
 }
 
 /// A block that is opened only when one of its groups is missing from the cache.
-struct LazyBlock<'a> {
+pub(super) struct LazyBlock<'a> {
     data: BlockData<'a>,
     location: BlockLocation,
     open: Option<Block<'a>>,
@@ -168,10 +177,11 @@ impl Store {
 
         // Redis may still have raw samples where only rollups are left here, which lowers the floors.
         let redis_listing = self.list_in_redis(part, bounds);
-        let floors = self.floors(redis_listing.as_deref());
+        let view = self.segment_view();
+        let floors = self.floors(&view, redis_listing.as_deref());
         let count = locations.len();
         buffers.gathered.iter_mut().take(count).for_each(GatheredSeries::mark_as_later);
-        self.gather_segments(part, locations, self.segments_for(bounds, floors), buffers)?;
+        self.gather_segments(part, locations, |span| view.slices(bounds, floors, span), buffers)?;
         buffers.gathered.iter_mut().take(count).for_each(GatheredSeries::put_earlier_first);
 
         let Some(redis_listing) = redis_listing else { return Ok(()) };
@@ -194,6 +204,10 @@ impl Store {
         bounds: TimeRange,
         buffers: &mut ScanBuffers,
     ) -> Result<Cow<'l, [SeriesLocation]>, StoreError> {
+        if has_left_head(part, locations) {
+            return Ok(Cow::Borrowed(locations));
+        }
+
         let mut gather = |locations: &[SeriesLocation]| {
             let (wanted, cache) = (by_schema(locations), &self.shared.block_cache);
             gather_memory(&part.source, locations, &wanted, bounds, buffers, cache)
@@ -207,28 +221,46 @@ impl Store {
         Ok(Cow::Owned(relocated))
     }
 
-    pub(super) fn gather_segments(
+    /// `slices_for` gets the time in which the series have samples.
+    pub(super) fn gather_segments<'v>(
         &self,
         part: &SelectedPart,
         locations: &[SeriesLocation],
-        slices: Vec<SegmentSlice>,
+        slices_for: impl FnOnce(TimeRange) -> Vec<SegmentSlice<'v>>,
         buffers: &mut ScanBuffers,
     ) -> Result<(), StoreError> {
+        let source = &*part.source;
+        let mut sections = wanted_sections(source, locations);
+        let slices = slices_for(
+            sections.iter().map(|section| section.span).fold(TimeRange::EMPTY, TimeRange::joined),
+        );
         if slices.is_empty() {
             return Ok(());
         }
 
-        // Decoding needs the kinds of the columns.
-        let source = &*part.source;
-        let with_schema = |(id, wanted)| (id, self.shared.section_schema(source, id), wanted);
-        let sections: Vec<_> = by_schema(locations).into_iter().map(with_schema).collect();
+        // Decoding needs the kinds of the columns. Those of pushed series are known without their names.
+        for section in sections.iter_mut().filter(|section| section.kinds.is_none()) {
+            section.kinds = self.shared.section_schema(source, section.id).map(Cow::Owned);
+        }
 
         let (cache, admission) = (&self.shared.block_cache, buffers.admission);
-        let ranges = slices.iter().cloned();
-        prefetch(&self.shared, ranges, source.id, &sections.iter().map(|section| section.0));
-        for SegmentSlice { segment, bounds } in slices {
-            let Some(loaded) = self.open_segment(&segment) else { continue };
-            for (id, schema, wanted) in &sections {
+        let mut is_prefetched = false;
+        for &SegmentSlice { segment, bounds } in &slices {
+            let Some(loaded) = self.open_segment(segment) else { continue };
+            if loaded.file.is_evicted() && !std::mem::replace(&mut is_prefetched, true) {
+                prefetch(
+                    &self.shared,
+                    &slices,
+                    source.id,
+                    &sections.iter().map(|section| section.id),
+                );
+            }
+
+            let stored =
+                TimeRange::new(segment.first_ms, segment.last_ms).padded(segment.step_ms.into());
+            for WantedSection { id, kinds, wanted, .. } in
+                sections.iter().filter(|section| section.span.meets(stored))
+            {
                 for entry in loaded.blocks(source.id, *id, bounds) {
                     let data = BlockData::File(&loaded.file, entry.offset, entry.length);
                     let mut block = LazyBlock::new(
@@ -239,7 +271,7 @@ impl Store {
                     let out = &mut buffers.gathered;
                     let read = push_block(
                         segment.step_ms,
-                        schema.as_ref(),
+                        kinds.as_deref(),
                         wanted,
                         bounds,
                         out,
@@ -309,11 +341,11 @@ impl Store {
 }
 
 impl<'a> LazyBlock<'a> {
-    fn new(data: BlockData<'a>, location: BlockLocation) -> Self {
+    pub(super) fn new(data: BlockData<'a>, location: BlockLocation) -> Self {
         Self { data, location, open: None }
     }
 
-    fn group(
+    pub(super) fn group(
         &mut self,
         group: usize,
         cache: &BlockCache,
@@ -338,6 +370,30 @@ pub(crate) fn by_schema(locations: &[SeriesLocation]) -> BTreeMap<u64, Vec<Wante
         }
     }
     by_schema
+}
+
+/// Returns whether all samples of these series are in the stored blocks of the sections that they were found in.
+fn has_left_head(part: &SelectedPart, locations: &[SeriesLocation]) -> bool {
+    let state = part.source.read();
+    let has_left = |location: &SeriesLocation| {
+        location.sections.iter().all(|(id, _)| !state.sections.contains_key(id))
+            && state.remote.column(location.name()).is_none()
+    };
+    state.folded <= part.selected_at && locations.iter().all(has_left)
+}
+
+fn wanted_sections(source: &SeriesSource, locations: &[SeriesLocation]) -> Vec<WantedSection> {
+    static FLOATS: LazyLock<SectionSchema> =
+        LazyLock::new(|| SectionSchema::of_keys("", Box::default()));
+
+    let state = source.read();
+    let sections = by_schema(locations).into_iter().map(|(id, wanted)| {
+        // A section that has just expired may still be in this query's segments.
+        let shape = state.shape_of(id);
+        let kinds = shape.filter(|shape| shape.is_remote).map(|_| Cow::Borrowed(&*FLOATS));
+        WantedSection { id, span: shape.map_or(TimeRange::ALL, |shape| shape.span), kinds, wanted }
+    });
+    sections.collect()
 }
 
 /// Gathers the samples that are in the head.

@@ -1,8 +1,10 @@
 //! Selects series by matchers, among the local sources and those that peers sent.
 
 use super::finder::{SeriesFinder, SeriesLocation, SourceMatch};
+use super::listed_parts::ListedParts;
 use super::matching::CompiledMatcher;
 use super::peer_parts::PeerParts;
+use super::presence::PresenceCheck;
 use super::selected_part::SelectedPart;
 use crate::scan_threads::ScanThreads;
 use crate::write::head::SeriesSource;
@@ -21,9 +23,15 @@ struct FoundSources<'a> {
 impl FoundSources<'_> {
     fn list(&self, selected_at: Revision) -> Vec<SelectedPart> {
         let mut finder = lock(&self.finder);
-        let part = |found: &SourceMatch| SelectedPart {
-            selected_at,
-            ..SelectedPart::new(&found.source, &found.source_labels, finder.list(found))
+        let part = |found: &SourceMatch| {
+            // Beside the finder and this part, a list is held only by the parts of other sources.
+            let locations = finder.list(found);
+            let shared_span = (Arc::strong_count(&locations) > 2).then(|| found.span());
+            SelectedPart {
+                selected_at,
+                shared_span,
+                ..SelectedPart::new(&found.source, &found.source_labels, locations)
+            }
         };
         self.matches.iter().map(part).collect()
     }
@@ -45,16 +53,17 @@ impl Store {
         self.retention_cut(range).into_iter().for_each(|cut| self.note(cut.text));
 
         let selected_at = Revision::next();
+        let places = self.places_for(&compiled, range);
 
         // Everything is counted first, so that too wide a selection is refused before its lists are built.
         let find = |sources: &[Arc<SeriesSource>]| -> Result<FoundSources<'_>, StoreError> {
             let mut finder =
-                SeriesFinder::new(&self.shared.schemas, &compiled, range, limits.series_max);
+                SeriesFinder::new(&self.shared.schemas, &compiled, range, limits.series_max)
+                    .beside_snapshot(places.taken_at);
             let matches = finder.find_and_count(sources.to_vec())?;
             Ok(FoundSources { finder: Mutex::new(finder), matches })
         };
-        let here =
-            ScanThreads::map_chunks(&self.sources_for(&compiled), SOURCES_PER_THREAD_MIN, find);
+        let here = ScanThreads::map_chunks(&places.sources, SOURCES_PER_THREAD_MIN, find);
         let here = here.into_iter().collect::<Result<Vec<_>, _>>()?;
         let sent = find(&self.peer_sources())?;
         let series_count: usize =
@@ -71,7 +80,45 @@ impl Store {
         let chunks_min = if series_count < SERIES_TO_SHARE_MIN { usize::MAX } else { 1 };
         let mut parts =
             ScanThreads::map_chunks(&here, chunks_min, list).into_iter().flatten().collect();
+
+        let mut listed = ListedParts::new(limits.series_max);
+        self.search_groups(&places.groups, &compiled, range, &mut |group| listed.add(&group))?;
+        listed.join(&mut parts, selected_at);
         self.join_peer_parts(&mut parts, sent.list(selected_at));
+        if parts.iter().map(SelectedPart::len).sum::<usize>() > limits.series_max {
+            return Err(StoreError::SeriesMax { max: limits.series_max });
+        }
+        Ok(parts)
+    }
+
+    /// Like [`Self::select`], without the series that have only shared a section with those of that time.
+    ///
+    /// # Errors
+    /// As [`Self::select`].
+    #[doc(hidden)]
+    pub fn select_existing(
+        &self,
+        matchers: &[LabelMatcher],
+        range: TimeRange,
+        limits: &ScanLimits,
+    ) -> Result<Vec<SelectedPart>, StoreError> {
+        let mut parts = self.select(matchers, range, limits)?;
+        for part in &mut parts {
+            let mut check = PresenceCheck::new(self, range);
+            let exists = |location: &&SeriesLocation| {
+                // A staged series that has no section was selected by its own times.
+                location.span == TimeRange::ALL
+                    || location
+                        .sections
+                        .iter()
+                        .any(|&(schema, column)| check.exists(&part.source, schema, column))
+            };
+            let existing = Vec::from_iter(part.locations.iter().filter(exists));
+            if existing.len() < part.len() {
+                part.locations = Arc::new(existing.into_iter().cloned().collect());
+            }
+        }
+        parts.retain(|part| !part.is_empty());
         Ok(parts)
     }
 
@@ -135,7 +182,8 @@ fn join(parts: &mut Vec<SelectedPart>, sent: Vec<SelectedPart>) {
         // If the source's labels differ between the brokers, these are different series.
         match known.filter(|part| part.source_labels == other.source_labels) {
             Some(part) => {
-                part.locations = Arc::new(union(&part.locations, &other.locations));
+                part.locations = Arc::new(union(part, &other));
+                part.shared_span = None;
                 part.peer_source = Some(other.source);
             }
             None => parts.push(other),
@@ -143,16 +191,19 @@ fn join(parts: &mut Vec<SelectedPart>, sent: Vec<SelectedPart>) {
     }
 }
 
-fn union(here: &[SeriesLocation], sent: &[SeriesLocation]) -> Vec<SeriesLocation> {
-    let mut all: Vec<SeriesLocation> = here.to_vec();
+fn union(here: &SelectedPart, sent: &SelectedPart) -> Vec<SeriesLocation> {
+    let mut all: Vec<SeriesLocation> = here.own_locations().collect();
     let at: HashMap<_, usize> =
-        here.iter().enumerate().map(|(at, location)| (location.name(), at)).collect();
+        here.locations.iter().enumerate().map(|(at, location)| (location.name(), at)).collect();
 
     // A peer's sections have schemas of their own, so a common series just gains more occurrences.
-    for location in sent {
+    for location in sent.own_locations() {
         match at.get(&location.name()).and_then(|at| all.get_mut(*at)) {
-            Some(known) => known.sections.extend(&location.sections),
-            None => all.push(location.clone()),
+            Some(known) => {
+                known.sections.extend(&location.sections);
+                known.span = known.span.joined(location.span);
+            }
+            None => all.push(location),
         }
     }
     all

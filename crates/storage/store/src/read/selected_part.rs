@@ -1,12 +1,13 @@
 //! The result of a selection for one source. Full label sets are built only on request.
 
 use super::finder::SeriesLocation;
+use crate::TimeRange;
 use crate::labels::{METRIC_NAME, full_labels, is_source_identity};
 use crate::names::NameRef;
 use crate::write::head::{SeriesSource, SourceOrigin};
 use crate::write::revision::Revision;
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use strobe_wire::schema::Labels;
 
 /// The matching series of one source.
@@ -16,6 +17,8 @@ pub struct SelectedPart {
     /// The labels that all series of the source have.
     pub(crate) source_labels: Arc<Labels>,
     pub(crate) locations: Arc<Vec<SeriesLocation>>,
+    /// When these series have samples, if `locations` may be those of another source.
+    pub(super) shared_span: Option<TimeRange>,
     /// `locations` lack no section that had samples of these series before this revision.
     pub(crate) selected_at: Revision,
     /// The same source's rows that another broker sent.
@@ -37,8 +40,9 @@ impl SelectedPart {
             source_labels,
             locations,
             selected_at,
+            shared_span: None,
             peer_source: None,
-            answered: Arc::default(),
+            answered: Arc::clone(&NOBODY),
         }
     }
 
@@ -68,6 +72,34 @@ impl SelectedPart {
             let name = (METRIC_NAME.to_owned(), location.name().metric().to_owned());
             std::iter::once(name).chain(location.name().labels().cloned())
         })
+    }
+
+    /// Like [`Self::own_labels`], without copies. They override [`Self::source_pairs`].
+    #[doc(hidden)]
+    pub fn own_pairs(&self, series: usize) -> impl Iterator<Item = (&str, &str)> {
+        let name = self.locations[series].name();
+        let labels = name.labels().map(|(name, value)| (name.as_str(), value.as_str()));
+        std::iter::once((METRIC_NAME, name.metric())).chain(labels)
+    }
+
+    /// The labels of the source.
+    #[doc(hidden)]
+    pub fn source_pairs(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.source_labels.0.iter().map(|(name, value)| (name.as_str(), value.as_str()))
+    }
+
+    /// Returns for each series about when it has samples.
+    #[doc(hidden)]
+    pub fn spans(&self) -> impl Iterator<Item = TimeRange> {
+        self.locations.iter().map(|location| self.shared_span.unwrap_or(location.span))
+    }
+
+    /// Returns a copy of the locations, with the spans of this source.
+    pub(super) fn own_locations(&self) -> impl Iterator<Item = SeriesLocation> {
+        self.locations
+            .iter()
+            .zip(self.spans())
+            .map(|(location, span)| SeriesLocation { span, ..location.clone() })
     }
 
     /// The value of one label of a series, as in [`Self::labels`].
@@ -142,3 +174,5 @@ impl SelectedPart {
         peer_only.into_iter().chain(&self.peer_source).map(|source| &**source)
     }
 }
+
+static NOBODY: LazyLock<Arc<BTreeSet<u64>>> = LazyLock::new(Arc::default);

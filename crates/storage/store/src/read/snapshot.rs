@@ -4,6 +4,7 @@
 //! later join the snapshot, since their rows leave the head, and none ever leaves it. So every sample is in the head
 //! or in the snapshot, and at the level that the plan has chosen. Maintenance never waits for a query.
 
+use super::segment_view::SegmentView;
 use crate::ChangeMark;
 use crate::compact::horizon::RetentionHorizon;
 use crate::segment::Segment;
@@ -23,6 +24,8 @@ pub(crate) struct StoreSnapshot {
     /// Whether another broker has adopted the segments, and answers for their rollups.
     pub(crate) is_handed_over: bool,
     pub(crate) segments: Mutex<Arc<Vec<Arc<Segment>>>>,
+    /// Made of `segments` when it is first needed. Its lock is taken first.
+    pub(crate) view: Mutex<Option<Arc<SegmentView>>>,
 }
 
 /// The snapshots of the running queries.
@@ -32,6 +35,12 @@ pub(crate) struct OpenSnapshots(Mutex<Vec<Weak<StoreSnapshot>>>);
 impl StoreSnapshot {
     pub(crate) fn segments(&self) -> Arc<Vec<Arc<Segment>>> {
         Arc::clone(&lock(&self.segments))
+    }
+
+    pub(super) fn view(&self) -> Arc<SegmentView> {
+        Arc::clone(
+            lock(&self.view).get_or_insert_with(|| Arc::new(SegmentView::new(self.segments()))),
+        )
     }
 }
 
@@ -47,7 +56,11 @@ impl OpenSnapshots {
     /// Adds a raw segment to all of them. Call it before its rows leave the head.
     pub(crate) fn add_raw(&self, segment: &Arc<Segment>) {
         for snapshot in lock(&self.0).iter().filter_map(Weak::upgrade) {
-            Arc::make_mut(&mut *lock(&snapshot.segments)).push(Arc::clone(segment));
+            let mut view = lock(&snapshot.view);
+            *view = None;
+            let mut segments = lock(&snapshot.segments);
+            let place = segments.partition_point(|other| other.first_ms <= segment.first_ms);
+            Arc::make_mut(&mut segments).insert(place, Arc::clone(segment));
         }
     }
 

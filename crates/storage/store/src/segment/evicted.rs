@@ -5,7 +5,7 @@ use super::portable::footer_offset;
 use crate::Store;
 use crate::compact::level::MINUTES;
 use crate::encryption::pages::PagedFile;
-use crate::read::handle::SegmentSlice;
+use crate::read::segment_view::SegmentSlice;
 use crate::state::StoreState;
 use std::path::{Path, PathBuf};
 use strobe_journal::cold::{self, SegmentOutline};
@@ -54,13 +54,13 @@ impl Store {
 /// Fetches some sections' blocks from all evicted segments at once, which saves a round trip for each.
 pub(crate) fn prefetch(
     shared: &StoreState,
-    slices: impl Iterator<Item = SegmentSlice>,
+    slices: &[SegmentSlice<'_>],
     source: u128,
     schemas: &(impl Iterator<Item = u64> + Clone),
 ) {
     let Some(archive) = cold::source_of(&shared.config().dir) else { return };
     let mut ranges = Vec::new();
-    for SegmentSlice { segment, bounds } in slices {
+    for &SegmentSlice { segment, bounds } in slices {
         let Some(loaded) = segment.loaded().ok().filter(|it| it.file.is_evicted()) else {
             continue;
         };

@@ -26,6 +26,7 @@ pub(crate) mod repeats;
 pub(crate) mod sample_times;
 pub(crate) mod schema_catalog;
 pub(crate) mod schema_codec;
+pub(crate) mod step_times;
 pub(crate) mod stored_block;
 mod writer;
 

@@ -8,6 +8,7 @@ use super::format::{
 use super::sample_times::{SampleTimes, encode_trailer};
 use super::schema_catalog::SchemaCatalog;
 use super::schema_codec::take_schema;
+use super::step_times::GroupStepTimes;
 use crate::compact::expired_cuts::SealCut;
 use crate::directory::number_in_name;
 use crate::encryption::DirectoryKeys;
@@ -258,6 +259,16 @@ impl OpenSegment {
     /// As [`Self::sample_times`], for one series.
     pub(crate) fn column_times(&self, entry: &FooterEntry, column: usize) -> Option<Vec<i64>> {
         SampleTimes::decode_column(&self.times_chunk(entry)?, column).ok()
+    }
+
+    /// As [`Self::sample_times`], by steps, for a group of series.
+    pub(crate) fn step_times(
+        &self,
+        entry: &FooterEntry,
+        group: usize,
+        step_ms: u32,
+    ) -> Option<GroupStepTimes> {
+        SampleTimes::decode_steps(&self.times_chunk(entry)?, group, step_ms).ok()
     }
 
     /// As [`Self::sample_times`], in the form in which they follow the block in Redis.

@@ -18,6 +18,8 @@
 //! Every listed sample is counted. The reverse need not hold: a block may have been extended from one without times.
 
 use super::format::PACKED_BYTES_MAX;
+use super::step_times::{GroupStepTimes, StepTimes};
+use crate::block::GROUP_COLUMNS;
 use crate::block::codec::{ByteCursor, put_times, put_varint, take_times};
 use crate::block::encode::LEVEL_SEALED;
 use std::collections::HashMap;
@@ -93,6 +95,21 @@ impl SampleTimes {
         Ok(Self { columns: columns.iter().map(list).collect::<Result<_, _>>()?, ..Self::default() })
     }
 
+    /// Decodes the steps of the series in the `group`th group of columns.
+    pub(super) fn decode_steps(
+        bytes: &[u8],
+        group: usize,
+        step_ms: u32,
+    ) -> Result<GroupStepTimes, String> {
+        let EncodedTimes { lists, columns } = EncodedTimes::split(bytes)?;
+        let mut steps = Vec::new();
+        for equal in columns.chunks(GROUP_COLUMNS).nth(group).ok_or(NO_LIST)?.chunk_by(usize::eq) {
+            let times = lists.get(equal[0]).ok_or(NO_LIST)?.decode()?;
+            steps.extend(std::iter::repeat_n(StepTimes::new(&times, step_ms), equal.len()));
+        }
+        Ok(GroupStepTimes(steps))
+    }
+
     /// Decodes the times of one column alone.
     pub(super) fn decode_column(bytes: &[u8], column: usize) -> Result<Vec<i64>, String> {
         let EncodedTimes { lists, columns } = EncodedTimes::split(bytes)?;
@@ -162,14 +179,6 @@ pub(crate) fn column_in_trailer(trailer: &[u8], column: usize) -> Option<Vec<i64
 pub(crate) fn latest_in_step(times: &[i64], end_ms: i64, step_ms: i64) -> Option<i64> {
     let last = times.partition_point(|time| *time <= end_ms).checked_sub(1)?;
     times.get(last).copied().filter(|time| end_ms - step_ms < *time)
-}
-
-/// Returns the earliest of those times, if they are all `count` samples of the step.
-pub(crate) fn first_in_step(times: &[i64], end_ms: i64, step_ms: i64, count: f64) -> Option<i64> {
-    let [start, end] = [end_ms.saturating_sub(step_ms), end_ms]
-        .map(|ms| times.partition_point(|time| *time <= ms));
-    let listed = u32::try_from(end.checked_sub(start)?).ok()?;
-    times.get(start).copied().filter(|_| f64::from(listed) >= count)
 }
 
 const NO_LIST: &str = "a list of times is missing";

@@ -10,6 +10,7 @@
 //! that cannot be written stays in memory.
 
 use super::schema_codec::{put_schema, take_schema};
+use crate::block::decompress;
 use crate::encryption::pages::{ByteRun, PagedFile};
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::path::PathBuf;
@@ -44,6 +45,8 @@ struct KnownSchemas {
 struct SchemaLocation {
     offset: u64,
     length: u32,
+    unpacked_length: u32,
+    crc: u32,
 }
 
 /// A first-in, first-out cache, bounded by bytes.
@@ -99,7 +102,7 @@ impl SchemaCatalog {
         let (location, file) = (*known.at_rest.get(&id)?, Arc::clone(&known.file.as_ref()?.0));
         drop(known);
 
-        let schema = Arc::new(read(&file, location, id)?);
+        let schema = Arc::new(read(&file, location)?);
         self.known().recent.add(id, &schema);
         Some(schema)
     }
@@ -188,7 +191,7 @@ impl SchemaCatalog {
         let locations = std::mem::take(&mut known.at_rest);
 
         for (&id, &location) in &locations {
-            let moved = read(&old, location, id).and_then(|schema| self.write(known, &schema));
+            let moved = read(&old, location).and_then(|schema| self.write(known, &schema));
             let Some(moved) = moved else {
                 // The old file is untouched, so going back to it loses nothing.
                 known.file = Some((old, end));
@@ -201,7 +204,9 @@ impl SchemaCatalog {
 
     /// Appends a schema to the file.
     fn write(&self, known: &mut KnownSchemas, schema: &Schema) -> Option<SchemaLocation> {
-        let bytes = zstd::bulk::compress(&put_schema(schema), LEVEL).ok()?;
+        let unpacked = put_schema(schema);
+        let unpacked_length = u32::try_from(unpacked.len()).ok()?;
+        let bytes = zstd::bulk::compress(&unpacked, LEVEL).ok()?;
         let length = u32::try_from(bytes.len()).ok()?;
 
         if known.file.is_none() {
@@ -210,7 +215,12 @@ impl SchemaCatalog {
 
         // The end advances only on success, so the next schema overwrites a partial write.
         let (file, end) = known.file.as_mut()?;
-        let location = SchemaLocation { offset: *end, length };
+        let location = SchemaLocation {
+            offset: *end,
+            length,
+            unpacked_length,
+            crc: crc32c::crc32c(&unpacked),
+        };
         *end = file.write_item(&bytes, *end).ok()?;
         Some(location)
     }
@@ -261,13 +271,13 @@ fn held_bytes(schema: &Schema) -> usize {
     schema.columns.iter().map(column).sum()
 }
 
-/// Reads a schema back. Its id is a hash of its content, and so serves as a checksum.
-fn read(file: &PagedFile, location: SchemaLocation, id: u64) -> Option<Schema> {
+/// Reads a schema back.
+fn read(file: &PagedFile, location: SchemaLocation) -> Option<Schema> {
     let mut packed = vec![0; location.length as usize];
     let item = ByteRun { start: location.offset, bytes: u64::from(location.length) };
     file.read_item(item, 0, &mut packed).ok()?;
-    let bytes = zstd::stream::decode_all(&packed[..]).ok()?;
-    take_schema(&bytes).ok().filter(|schema| schema.id().0 == id)
+    let bytes = decompress(&packed, location.unpacked_length as usize).ok()?;
+    (crc32c::crc32c(&bytes) == location.crc).then(|| take_schema(&bytes).ok())?
 }
 
 /// zstd's fastest level: a schema is written once and seldom read.

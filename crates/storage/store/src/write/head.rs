@@ -4,6 +4,8 @@
 //! where they share their times ([`super::remote_staging`]).
 
 use super::remote_staging::RemoteStaging;
+use super::rest_directory::RestDirectory;
+use super::resting::{DirectoryLink, RestingSections};
 use super::revision::Revision;
 use super::section::{HeadSection, RestingSection, SectionPhase};
 use crate::TimeRange;
@@ -37,7 +39,7 @@ pub(crate) struct SourceState {
     /// The active sections, by schema id. They are boxed, as a map's smallest node has room for eleven.
     pub(crate) sections: BTreeMap<u64, Box<HeadSection>>,
     /// Sections whose samples are all sealed. Their schemas are in the [`SchemaCatalog`].
-    pub(crate) resting: BTreeMap<u64, RestingSection>,
+    pub(crate) resting: RestingSections,
     pub(crate) remote: RemoteStaging,
     pub(crate) filter: LabelFilter,
     /// The sum of [`Self::metrics_hashes`], which can be read without visiting the sections.
@@ -46,6 +48,14 @@ pub(crate) struct SourceState {
     pub(crate) coverage: FrameCoverage,
     /// The newest boot of its agent from which a row has arrived.
     pub(crate) boot: BootId,
+}
+
+/// A section without its names.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SectionShape {
+    pub(crate) span: TimeRange,
+    pub(crate) columns: usize,
+    pub(crate) is_remote: bool,
 }
 
 /// Where a source's rows are.
@@ -71,6 +81,19 @@ impl SourceState {
         active.chain(self.resting.values().map(|it| it.metrics_hash))
     }
 
+    /// Returns what a scan has to know of a section, active or resting.
+    pub(crate) fn shape_of(&self, id: u64) -> Option<SectionShape> {
+        if let Some(active) = self.sections.get(&id) {
+            return Some(SectionShape {
+                span: active.span,
+                columns: active.schema.width(),
+                is_remote: active.is_remote(),
+            });
+        }
+        let RestingSection { span, columns, is_remote, .. } = *self.resting.get(&id)?;
+        Some(SectionShape { span, columns: columns as usize, is_remote })
+    }
+
     /// Whether it has no samples, here or in Redis.
     pub(crate) fn is_empty(&self) -> bool {
         self.sections.is_empty() && self.resting.is_empty() && !self.has_unsealed()
@@ -89,7 +112,8 @@ impl SourceState {
             self.layout = Revision::next();
             let new = HeadSection::new(schema.into());
             self.filter.add_schema(&new.schema);
-            Box::new(match resting.remove(&id) {
+            resting.wake_source();
+            Box::new(match resting.remove(id) {
                 Some(RestingSection { span, phase, revision, .. }) => {
                     HeadSection { span, phase, revision, sealed_ms: span.end_ms, ..new }
                 }
@@ -116,9 +140,7 @@ impl SourceState {
             return true;
         }
 
-        let Some(resting) = self.resting.get_mut(&id) else { return false };
-        resting.span = resting.span.widened(first_ms, last_ms);
-        true
+        self.resting.widen(id, TimeRange::new(first_ms, last_ms))
     }
 
     /// Extends a section's time span. An unknown section is created as a resting one.
@@ -142,6 +164,9 @@ impl SourceState {
             section.span.end_ms < since_ms || is_crowded && has_ended(section)
         };
         self.rest_sections(is_idle, schemas);
+        if self.sections.is_empty() && self.remote.len() == 0 {
+            self.resting.let_source_sleep();
+        }
     }
 
     /// Puts to rest those of the selected sections that have no unsealed rows.
@@ -177,7 +202,18 @@ impl SourceState {
 }
 
 impl SeriesSource {
-    pub(crate) fn new(id: u128, labels: Labels) -> Self {
+    /// Creates a source of this store, without labels.
+    pub(crate) fn local(id: u128, directory: &Arc<RestDirectory>) -> Arc<Self> {
+        Arc::new_cyclic(|source| {
+            let link =
+                DirectoryLink { directory: Arc::clone(directory), id, source: source.clone() };
+            let new = Self::new(id, Labels::default());
+            new.write().resting = RestingSections::linked(link);
+            new
+        })
+    }
+
+    fn new(id: u128, labels: Labels) -> Self {
         let (labels, layout) = (Arc::new(labels), Revision::next());
         let mut filter = LabelFilter::default();
         filter.add_source_labels(&labels);

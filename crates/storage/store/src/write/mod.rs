@@ -11,6 +11,8 @@ pub(crate) mod name_memory;
 pub(crate) mod name_sizes;
 pub(crate) mod packed_rows;
 mod remote_staging;
+pub(crate) mod rest_directory;
+pub(crate) mod resting;
 pub(crate) mod revision;
 pub(crate) mod samples;
 pub(crate) mod seal;

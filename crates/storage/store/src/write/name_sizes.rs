@@ -11,6 +11,8 @@ pub(crate) struct MemoryShares {
     pub(crate) replay_bytes: usize,
     /// The schemas of finished sections.
     pub(crate) finished_bytes: usize,
+    /// The indexes of resting sections.
+    pub(crate) index_bytes: usize,
     pub(crate) sources_max: usize,
 }
 
@@ -20,6 +22,7 @@ impl MemoryShares {
         Self {
             replay_bytes: bytes / 3,
             finished_bytes: bytes / 16,
+            index_bytes: bytes / 32,
             sources_max: bytes / 8 / SOURCE_BYTES,
         }
     }

@@ -116,12 +116,13 @@ impl RemoteStaging {
         self.columns.get(&name).map_or(missing, |column| column.mark)
     }
 
-    /// Returns the wanted series that cannot be found through a section, unless all their samples lie after `end_ms`.
+    /// Returns the wanted series that cannot be found through a section, unless all their samples lie before or after `range`.
     pub(crate) fn homeless(
         &self,
-        end_ms: i64,
+        range: TimeRange,
         mut is_wanted: impl FnMut(NameRef<'_>) -> bool,
     ) -> Vec<SeriesKey> {
+        let TimeRange { start_ms, end_ms } = range;
         let has_begun = |it: &StagedSeries| {
             it.mark.end_ms <= end_ms
                 || it.samples.is_empty()
@@ -132,7 +133,9 @@ impl RemoteStaging {
         let homeless =
             self.columns.iter().rev().filter(|(_, it)| it.home.is_none()).take(self.homeless);
         homeless
-            .filter(|(key, it)| has_begun(it) && is_wanted(key.view()))
+            .filter(|(key, it)| {
+                it.mark.end_ms >= start_ms && has_begun(it) && is_wanted(key.view())
+            })
             .map(|(key, _)| key.clone())
             .collect()
     }
@@ -140,14 +143,14 @@ impl RemoteStaging {
     /// Returns one of the [`Self::homeless`] for each metric whose hash is not in `seen`, and adds those.
     pub(crate) fn homeless_of_new_metrics(
         &self,
-        end_ms: i64,
+        range: TimeRange,
         seen: &mut HashSet<u64>,
     ) -> Vec<SeriesKey> {
         if self.has_only_seen_metrics(seen) {
             return Vec::new();
         }
         let mut visited = 0;
-        let found = self.homeless(end_ms, |name| {
+        let found = self.homeless(range, |name| {
             visited += 1;
             seen.insert(name.metric_hash())
         });
@@ -279,6 +282,7 @@ fn find_or_add(state: &mut SourceState, key: &SeriesKey, likely_slot: usize) -> 
         return slot;
     }
 
+    state.resting.wake_source();
     remote.homeless += 1;
     remote.homeless_hash = remote.homeless_hash.wrapping_add(key.view().metric_hash());
     remote.series_bytes += staged_bytes(key.view());

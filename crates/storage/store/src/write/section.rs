@@ -5,9 +5,10 @@
 //! memory.
 
 use super::latest_rows::LatestRows;
-use crate::names::{REMOTE_SECTION, SectionSchema};
+use crate::names::{MetricFilter, REMOTE_SECTION, SectionSchema};
 
 use super::packed_rows::PackedRows;
+use super::rest_directory::GroupId;
 use super::revision::Revision;
 use super::seal_boundary::{SealBoundary, SealSide};
 use super::spill::BlockBytes;
@@ -53,6 +54,9 @@ pub(crate) struct RestingSection {
     pub(crate) span: TimeRange,
     pub(crate) revision: Revision,
     pub(crate) columns: u32,
+    pub(crate) metrics: MetricFilter,
+    /// Where the directory lists it.
+    pub(super) group: Option<GroupId>,
     pub(crate) metrics_hash: u64,
     pub(crate) has_guests: bool,
     pub(crate) is_remote: bool,
@@ -164,6 +168,8 @@ impl RestingSection {
             columns: u32::try_from(schema.width()).unwrap_or(u32::MAX),
             has_guests: schema.has_guests(),
             metrics_hash: schema.metrics_hash(),
+            metrics: MetricFilter::of(schema.metric_hashes().iter().copied()),
+            group: None,
             is_remote: schema.is_remote(),
             phase: SectionPhase::Unknown,
         }

@@ -90,10 +90,19 @@ pub(crate) fn seal(source: u128, state: &mut SourceState, cut_ms: i64, number: u
     sort_by_name(&state.remote, &mut unaligned);
     while !unaligned.is_empty() {
         // A backfill may give a series more samples than a block has rows.
-        let firsts =
+        let mut firsts =
             Vec::from_iter(unaligned.iter_mut().map(|column| column.split_off_first(ROWS_MAX)));
-        for chunk in firsts.chunks(SECTION_COLUMNS_MAX) {
-            seal_with_own_times(source, state, chunk);
+
+        // A section has one time span. So the series of a backfill are grouped by when they lived, or each would seem
+        // to exist for all of that time.
+        let span = firsts.iter().map(TakenColumn::span).fold(TimeRange::EMPTY, TimeRange::joined);
+        let is_backfill = span.end_ms.abs_diff(span.start_ms) >> LIFETIME_BITS_MIN > 0;
+        let period = |column: &TakenColumn<'_>| is_backfill.then(|| column.life_period());
+        firsts.sort_by_key(period);
+        for together in firsts.chunk_by(|a, b| period(a) == period(b)) {
+            together
+                .chunks(SECTION_COLUMNS_MAX)
+                .for_each(|chunk| seal_with_own_times(source, state, chunk));
         }
         unaligned.retain(|column| !column.samples.is_empty());
     }
@@ -308,6 +317,17 @@ impl TakenColumn<'_> {
         Self { samples, ..*self }
     }
 
+    fn span(&self) -> TimeRange {
+        TimeRange::new(self.samples[0].time_ms, self.samples[self.samples.len() - 1].time_ms)
+    }
+
+    /// Returns a key that only series of about the same start and length share.
+    fn life_period(&self) -> (u32, i64) {
+        let TimeRange { start_ms, end_ms } = self.span();
+        let bits = (end_ms.abs_diff(start_ms) | 1).ilog2().max(LIFETIME_BITS_MIN);
+        (bits, start_ms >> bits)
+    }
+
     fn times(&self) -> impl Iterator<Item = i64> {
         self.samples.iter().map(|sample| sample.time_ms)
     }
@@ -383,3 +403,5 @@ fn seal_with_own_times(source: u128, state: &mut SourceState, taken: &[TakenColu
 const REMOTE_ROWS_SECTION: &str = "remote-write-rows";
 /// How many different scrape cycles of one source a fold aligns anew. Other series keep their own times.
 const CLUSTERS_MAX: usize = 4;
+/// Lifetimes are told apart down to 2 to this power in milliseconds, which is 2.3 hours.
+const LIFETIME_BITS_MIN: u32 = 23;

@@ -1,0 +1,51 @@
+//! Availability from hourly rollups. An outage that began and ended within one hour did not count at all.
+
+use super::churn_world::{HOUR, MINUTE};
+use super::fixtures::{Place, T0, settle};
+use super::*;
+use strobe_promql::{Deadline, QueryEngine, QueryLimits, QueryOutput};
+
+#[test]
+fn downtime_is_within_5_percent_on_hours() {
+    let place = Place::new("outages");
+    let config =
+        StoreConfig { raw_retention_ms: HOUR, minute_retention_ms: HOUR, ..place.config() };
+    let OpenedStore { store, mut writer, .. } = OpenedStore::open(config, T0).unwrap();
+
+    // Every 173 minutes there is an outage of 15 s to 9 minutes. Some cross the end of an hour.
+    let scrapes = 0..10 * 24 * 240;
+    let is_down = |scrape: &i64| (1..=1 + scrape / 692 * 7 % 36).contains(&(scrape % 692));
+    let down_minutes = scrapes.clone().filter(is_down).count() as f64 / 4.0;
+    let series = [("up", 1.0, 0.0), ("status", 200.0, 503.0), ("ratio", 0.7, 0.1)].map(
+        |(name, good, bad)| RemoteSeries {
+            labels: Labels::of(&[("__name__", name), ("job", "site"), ("instance", "a")]),
+            samples: scrapes
+                .clone()
+                .map(|scrape| {
+                    (T0 + scrape * 15_000 + 4000, if is_down(&scrape) { bad } else { good })
+                })
+                .collect(),
+        },
+    );
+    let end_ms = T0 + 240 * HOUR;
+    writer.samples(&series).unwrap();
+    writer.commit(end_ms).unwrap();
+    (1..5).for_each(|day| settle(&mut writer, end_ms + day * 24 * HOUR + MINUTE));
+
+    for query in [
+        "sum_over_time((up == bool 0)[10d:1m])",
+        "count_over_time((status >= 500)[10d:15s]) / 4",
+        "count_over_time((last_over_time(ratio[5m]) < 0.5)[10d:30s]) / 2",
+        "(1 - avg_over_time(min(up)[10d:1m])) * 14400",
+        "(1 - avg_over_time(up[10d])) * 14400",
+    ] {
+        let engine = QueryEngine::new(store.clone()).for_query();
+        let output = engine.instant(query, end_ms, &QueryLimits::usual(), Deadline::never());
+        let Ok(QueryOutput::Vector(found)) = output else { panic!("{output:?}") };
+        assert!(engine.notes()[0].contains("1-hour"), "{:?}", engine.notes());
+        assert!(
+            (found[0].1.value / down_minutes - 1.0).abs() < 0.05,
+            "{query}: {found:?}, not {down_minutes}"
+        );
+    }
+}

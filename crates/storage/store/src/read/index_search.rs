@@ -1,0 +1,143 @@
+//! Finds series among the sections of the [`crate::write::rest_directory`], by the indexes of their groups.
+//!
+//! An index is made when a query first needs a good part of its group, and is kept while there is room. A narrower
+//! query, or one that finds no room, indexes just the sections that may match, and drops that again.
+
+use super::finder::RequiredLabels;
+use super::matching::CompiledMatcher;
+use crate::labels::INSTANCE;
+use crate::names::SeriesSet;
+use crate::names::name_index::{NameIndex, NameIndexBuilder};
+use crate::write::rest_directory::{DirectorySnapshot, ListedSection, SectionGroup};
+use crate::write::revision::Revision;
+use crate::{Store, StoreError, TimeRange};
+use hugepage_config::heap;
+use std::sync::Arc;
+
+/// The matching series of one group.
+pub(super) struct GroupMatch<'a> {
+    /// In the order of the index.
+    pub(super) sections: &'a [ListedSection],
+    pub(super) index: &'a NameIndex,
+    pub(super) series: SeriesSet,
+    /// Whether all sections lie wholly within the range.
+    pub(super) is_within_range: bool,
+}
+
+impl Store {
+    /// Returns the sources to visit and the groups to search.
+    pub(super) fn places_for(
+        &self,
+        matchers: &[CompiledMatcher],
+        range: TimeRange,
+    ) -> DirectorySnapshot {
+        if matchers.iter().all(|matcher| matcher.required_value(INSTANCE).is_none()) {
+            return self.shared.directory.snapshot(range);
+        }
+
+        // The few sections of one instance are found soonest in its sources.
+        let sources = self.sources_for(matchers);
+        if sources.iter().map(|source| source.read().resting.listed_count()).sum::<usize>()
+            <= FEW_SECTIONS
+        {
+            return DirectorySnapshot {
+                sources,
+                groups: Vec::new(),
+                taken_at: Revision::default(),
+            };
+        }
+        DirectorySnapshot { sources, ..self.shared.directory.snapshot(range) }
+    }
+
+    /// Calls `visit` for each group with series that satisfy all matchers, and may have samples in `range`.
+    pub(super) fn search_groups(
+        &self,
+        groups: &[Arc<SectionGroup>],
+        matchers: &[CompiledMatcher],
+        range: TimeRange,
+        visit: &mut dyn FnMut(GroupMatch<'_>) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        let mut search = |group: &SectionGroup, index: &NameIndex| {
+            matches_in(group, index, matchers, range).map_or(Ok(()), &mut *visit)
+        };
+        let required = RequiredLabels::of(matchers);
+        let may_match = |section: &&ListedSection| {
+            range.meets(section.span)
+                && section.metrics.may_have_all(required.metric)
+                && section.source.upgrade().is_some_and(|source| required.may_be_in(&source.read()))
+        };
+        let mut kept_bytes = None;
+
+        for group in groups {
+            if let Some(index) = group.index() {
+                search(group, index)?;
+                continue;
+            }
+            let mut wanted = Vec::from_iter(group.sections.iter().filter(may_match).cloned());
+            if wanted.is_empty() {
+                continue;
+            }
+
+            let kept_bytes = kept_bytes.get_or_insert_with(|| self.shared.directory.index_bytes());
+            let has_room = *kept_bytes < self.shared.memory.index_bytes;
+            if has_room && wanted.len() * WANTED_ONE_IN >= group.sections.len() {
+                wanted.clone_from(&group.sections);
+            }
+            let index = self.index_of(&mut wanted);
+            if !has_room || wanted.len() < group.sections.len() {
+                search(&SectionGroup::new(wanted), &index)?;
+                continue;
+            }
+
+            // From here on it is the store's memory, and not this query's.
+            let bytes = index.bytes();
+            *kept_bytes += bytes;
+            heap::add_growth(-bytes.cast_signed());
+            search(group, group.keep_index(index, bytes))?;
+        }
+        Ok(())
+    }
+
+    /// Indexes sections. Those that have expired meanwhile, or whose names cannot be read, are removed.
+    fn index_of(&self, sections: &mut Vec<ListedSection>) -> NameIndex {
+        let mut builder = NameIndexBuilder::default();
+        sections.retain(|section| {
+            let Some(source) = section.source.upgrade() else { return false };
+            let Some(schema) = self.shared.schemas.get(section.schema) else {
+                if self.shared.schemas.has(section.schema) {
+                    self.note(UNREADABLE_NAMES.to_owned());
+                }
+                return false;
+            };
+            let labels = Arc::clone(&source.read().labels);
+            builder.add_section(&schema, &labels);
+            true
+        });
+        builder.finish()
+    }
+}
+
+fn matches_in<'a>(
+    group: &'a SectionGroup,
+    index: &'a NameIndex,
+    matchers: &[CompiledMatcher],
+    range: TimeRange,
+) -> Option<GroupMatch<'a>> {
+    let mut series = index.matching(matchers)?;
+    let is_within_range = range.covers(group.span);
+    if !is_within_range {
+        let timely =
+            (0..group.sections.len()).filter(|section| range.meets(group.sections[*section].span));
+        series.intersect(&SeriesSet::of_runs(
+            index.series_count(),
+            timely.map(|section| index.series_of(section)),
+        ));
+    }
+    Some(GroupMatch { sections: &group.sections, index, series, is_within_range })
+}
+
+const UNREADABLE_NAMES: &str = "series are missing: their names cannot be read from the disk";
+/// Reading the names of so many takes about as long as searching the indexes of a week.
+const FEW_SECTIONS: usize = 64;
+/// A whole group is indexed if a query wants one in so many of its sections.
+const WANTED_ONE_IN: usize = 16;

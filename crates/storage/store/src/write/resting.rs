@@ -1,0 +1,136 @@
+//! The resting sections of one source. Every change is passed on to the [`RestDirectory`].
+//!
+//! Only sections of pushed series are listed there. Hosts share their schemas, so a query reads each of those once.
+
+use super::head::SeriesSource;
+use super::rest_directory::{ListedSection, RestDirectory};
+use super::revision::Revision;
+use super::section::RestingSection;
+use crate::TimeRange;
+use std::collections::BTreeMap;
+use std::ops::Deref;
+use std::sync::{Arc, Weak};
+
+/// Sections by their schemas' ids.
+#[derive(Debug, Default)]
+pub(crate) struct RestingSections {
+    sections: BTreeMap<u64, RestingSection>,
+    /// `None` in a source that another broker has sent.
+    link: Option<DirectoryLink>,
+    unlisted_count: usize,
+    /// Taken after a section was last listed.
+    listed_at: Revision,
+    is_awake: bool,
+}
+
+/// A source's connection to its store's directory.
+#[derive(Debug)]
+pub(crate) struct DirectoryLink {
+    pub(crate) directory: Arc<RestDirectory>,
+    pub(crate) id: u128,
+    pub(crate) source: Weak<SeriesSource>,
+}
+
+impl RestingSections {
+    pub(super) fn linked(link: DirectoryLink) -> Self {
+        Self { link: Some(link), ..Self::default() }
+    }
+
+    /// Returns the sections that a snapshot of the directory from `taken_at` may lack. The default stands for none.
+    pub(crate) fn unlisted(
+        &self,
+        taken_at: Revision,
+    ) -> impl Iterator<Item = (&u64, &RestingSection)> {
+        let is_outdated = taken_at <= self.listed_at;
+        let count = if is_outdated { usize::MAX } else { self.unlisted_count };
+        self.sections
+            .iter()
+            .filter(move |(_, section)| is_outdated || section.group.is_none())
+            .take(count)
+    }
+
+    pub(crate) fn listed_count(&self) -> usize {
+        self.sections.len() - self.unlisted_count
+    }
+
+    /// Adds a section that is not resting yet.
+    pub(super) fn insert(&mut self, id: u64, mut section: RestingSection) {
+        if let Some(link) = self.link.as_ref().filter(|_| section.is_remote) {
+            link.list(id, &mut section);
+            self.listed_at = Revision::next();
+        } else {
+            self.unlisted_count += 1;
+            self.wake_source();
+        }
+        self.sections.insert(id, section);
+    }
+
+    pub(super) fn remove(&mut self, id: u64) -> Option<RestingSection> {
+        let section = self.sections.remove(&id)?;
+        match self.link.as_ref().zip(section.group) {
+            Some((link, group)) => link.directory.unlist(&link.source, id, group),
+            None => self.unlisted_count -= 1,
+        }
+        Some(section)
+    }
+
+    pub(crate) fn retain(&mut self, is_kept: impl Fn(&RestingSection) -> bool) {
+        let gone = self.sections.iter().filter(|(_, section)| !is_kept(section));
+        for id in Vec::from_iter(gone.map(|(id, _)| *id)) {
+            self.remove(id);
+        }
+    }
+
+    /// Returns `false` if the section is unknown.
+    pub(super) fn widen(&mut self, id: u64, span: TimeRange) -> bool {
+        let Some(section) = self.sections.get_mut(&id) else { return false };
+        if !section.span.covers(span) {
+            section.span = section.span.joined(span);
+            if let Some(link) = self.link.as_ref().filter(|_| section.is_remote) {
+                link.list(id, section);
+            }
+        }
+        true
+    }
+
+    /// Call it when the source's labels have changed, since indexes have those too.
+    pub(crate) fn list_again(&mut self) {
+        let Some(link) = &self.link else { return };
+        for (id, section) in self.sections.iter_mut().filter(|(_, section)| section.is_remote) {
+            link.list(*id, section);
+        }
+    }
+
+    /// Call it before the source gets a series that is in no listed section.
+    pub(super) fn wake_source(&mut self) {
+        if let Some(link) = self.link.as_ref().filter(|_| !self.is_awake) {
+            link.directory.wake(link.id, &link.source);
+            self.is_awake = true;
+        }
+    }
+
+    /// Call it when the source has nothing but these sections.
+    pub(super) fn let_source_sleep(&mut self) {
+        if let Some(link) = self.link.as_ref().filter(|_| self.is_awake && self.unlisted_count == 0)
+        {
+            link.directory.put_to_sleep(link.id);
+            self.is_awake = false;
+        }
+    }
+}
+
+impl Deref for RestingSections {
+    type Target = BTreeMap<u64, RestingSection>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.sections
+    }
+}
+
+impl DirectoryLink {
+    fn list(&self, schema: u64, section: &mut RestingSection) {
+        let RestingSection { span, metrics, group, .. } = *section;
+        let listed = ListedSection { source: self.source.clone(), schema, span, metrics };
+        section.group = Some(self.directory.list(listed, group));
+    }
+}
