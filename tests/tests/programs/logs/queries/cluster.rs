@@ -13,7 +13,9 @@ fn a_stopped_broker_is_named_and_a_tail_catches_up_with_it() {
     let push = |http: &HttpClient, lines: &[&str]| {
         push_here(http, &json!({"service_name": "app"}), now_ms() * 1_000_000, lines);
     };
-    let mut all = TestStrobe::start_cluster("log-queries", &[]);
+
+    // A copy would answer for the stopped broker, if it had been made in time.
+    let mut all = TestStrobe::start_cluster("log-queries", &["--set=broker.copies=1"]);
     let key = all[0].create_key("admin", "administrator", "");
     let clients = all.each_ref().map(|strobe| strobe.with_key(&key));
     for (index, http) in clients.iter().enumerate() {
