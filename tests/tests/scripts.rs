@@ -162,7 +162,7 @@ mod benchmarks {
 
     #[test]
     fn fleet() {
-        run("scripts/perf --quick cluster families agents busy dashboards");
+        run("scripts/perf --quick cluster families agents busy dashboards churn-queries");
     }
 
     #[test]

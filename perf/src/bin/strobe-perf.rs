@@ -13,6 +13,7 @@ use strobe_perf::rows::SectionLayout;
 use strobe_perf::suite::access::AccessScenario;
 use strobe_perf::suite::alerts::AlertScenario;
 use strobe_perf::suite::busy::{self, BusyOptions};
+use strobe_perf::suite::churn_queries::{self, ChurnQueryOptions};
 use strobe_perf::suite::dashboards::{self, DashboardOptions};
 use strobe_perf::suite::dense::{self, DenseOptions, cgroups::CgroupOptions};
 use strobe_perf::suite::encryption::{self, EncryptionOptions};
@@ -87,6 +88,8 @@ enum PerfCommand {
     Queries(QueriesArguments),
     /// An application's dashboard, beside the victoria-metrics and the Prometheus 3 on PATH.
     Dashboards(DashboardOptions),
+    /// Panels and variables over pods that come and go, beside the same two.
+    ChurnQueries(ChurnQueryOptions),
     /// Many simulated agents against a cluster, whose brokers may be hurt; fails if a row is lost.
     Cluster(ClusterArguments),
     /// What three brokers agree on in a second.
@@ -341,6 +344,9 @@ fn run_command(bench: &BenchPaths, command: &PerfCommand) -> Result<(), String> 
         PerfCommand::Families(arguments) => measure_families(bench, arguments)?,
         PerfCommand::Churn(arguments) => measure_churn(bench, arguments)?,
         PerfCommand::Queries(arguments) => queries::measure(bench, &query_options(arguments)?)?,
+        PerfCommand::ChurnQueries(options) => {
+            churn_queries::measure(bench, options).map_err(|why| why.to_string())?
+        }
         PerfCommand::Dashboards(options) => {
             dashboards::measure(bench, options).map_err(|why| why.to_string())?
         }

@@ -4,6 +4,8 @@ pub mod access;
 pub mod alerts;
 pub mod busy;
 pub mod bytes;
+#[doc(hidden)]
+pub mod churn_queries;
 pub mod cluster;
 #[doc(hidden)]
 pub mod dashboards;

@@ -27,7 +27,7 @@ struct AnsweredSeries {
 struct AnsweredPoint(f64, String);
 
 /// Fails unless both have the same series and times, and values that differ only by the order of sums.
-pub(super) fn compare(strobe: &[u8], prometheus: &[u8]) -> io::Result<()> {
+pub(in crate::suite) fn compare(strobe: &[u8], prometheus: &[u8]) -> io::Result<()> {
     let found = read(strobe)?;
     let expected = read(prometheus)?;
     if expected.is_empty() || found.len() != expected.len() {

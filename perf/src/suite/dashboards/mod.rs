@@ -1,11 +1,9 @@
 //! An application's dashboard beside VictoriaMetrics and Prometheus. docs/internals/performance.md describes the method.
 
-mod answers;
-mod systems;
+pub(super) mod answers;
+pub(super) mod systems;
 mod workload;
 
-use super::logs::meters::version_of;
-use super::remote_write::receiver::VICTORIA;
 use super::{BenchPaths, Measurement};
 use crate::http::url_encode;
 use crate::report::MarkdownTable;
@@ -14,7 +12,7 @@ use serde_json::{Value, json};
 use std::io::{self, Error};
 use strobe_formats::remote_write::builder::MessageBuilder;
 use strobe_formats::remote_write::compress;
-use systems::{PROMETHEUS, QueriedSystem, QueryCost};
+use systems::{QueriedSystem, QueryCost};
 use workload::{AppPod, INTERVAL_MS, PANELS, Panel};
 
 /// The size of one comparison.
@@ -52,15 +50,10 @@ enum ResultCaches {
 /// # Errors
 /// A program is missing or refuses a request, or an answer differs from that of Prometheus.
 pub fn measure(bench: &BenchPaths, options: &DashboardOptions) -> io::Result<Measurement> {
-    let versions =
-        [VICTORIA, PROMETHEUS].map(|name| version_of(name, "--version").unwrap_or_default());
-    if !versions[1].contains("version 3.") {
-        return Err(Error::other("the prometheus on PATH must be of version 3"));
-    }
-
+    let versions = systems::peer_versions()?;
     let strobe = QueriedSystem::strobe(bench, options.brokers.into())?;
     let victoria = QueriedSystem::victoria(bench)?;
-    let prometheus = QueriedSystem::prometheus(bench)?;
+    let prometheus = QueriedSystem::prometheus(bench, &[])?;
     let end_ms = load(&[&strobe, &victoria, &prometheus], options.pods)?;
     if !options.no_seal {
         strobe.await_seal()?;

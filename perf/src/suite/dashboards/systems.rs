@@ -7,32 +7,35 @@ use crate::suite::BenchPaths;
 use crate::suite::access::server::MeasuredServer;
 use crate::suite::alerts::programs::{ChildProgram, get, wait_until};
 use crate::suite::cluster::site::is_balanced;
-use crate::suite::logs::meters::{cpu_ms, memory_mb, pause, require_program};
-use crate::suite::remote_write::receiver::WriteReceiver;
+use crate::suite::logs::meters::{cpu_ms, memory_mb, pause, require_program, version_of};
+use crate::suite::remote_write::receiver::{VICTORIA, WriteReceiver};
 use crate::suite::remote_write::{await_seal, pause_until_seal};
 use std::io::{self, Error};
 use std::time::Duration;
 
 /// The processes of one system. The first one is asked. They are killed when this is dropped.
-pub(super) struct QueriedSystem(Vec<ChildProgram>);
+pub(in crate::suite) struct QueriedSystem(Vec<ChildProgram>);
 
 /// What one request took.
 #[derive(Clone, Copy, Default)]
-pub(super) struct QueryCost {
+pub(in crate::suite) struct QueryCost {
     /// The CPU time of all processes.
-    pub(super) cpu_ms: f64,
+    pub(in crate::suite) cpu_ms: f64,
     /// The CPU time of the one that was asked.
-    pub(super) asked_cpu_ms: f64,
-    pub(super) latency_ms: f64,
+    pub(in crate::suite) asked_cpu_ms: f64,
+    pub(in crate::suite) latency_ms: f64,
 }
 
 impl QueriedSystem {
     /// Starts so many brokers. More than one form a cluster.
-    pub(super) fn strobe(bench: &BenchPaths, brokers: usize) -> io::Result<Self> {
+    pub(in crate::suite) fn strobe(bench: &BenchPaths, brokers: usize) -> io::Result<Self> {
         let config = "[broker]\npromql = 3\n";
         let servers = (0..brokers).map(|_| MeasuredServer::start(bench, config));
-        let servers = servers.collect::<io::Result<Vec<_>>>()?;
+        Self::of_brokers(servers.collect::<io::Result<_>>()?)
+    }
 
+    /// Takes over running brokers. More than one form a cluster.
+    pub(in crate::suite) fn of_brokers(servers: Vec<MeasuredServer>) -> io::Result<Self> {
         if let [founder, others @ ..] = &servers[..]
             && !others.is_empty()
         {
@@ -42,16 +45,16 @@ impl QueriedSystem {
                 let token = String::from_utf8_lossy(token.trim_ascii());
                 server.post("cluster/join", format!("seed={}&token={token}", founder.quic))?;
             }
-            wait_until("the brokers are a cluster", || is_balanced(&founder.dir, brokers))?;
+            wait_until("the brokers are a cluster", || is_balanced(&founder.dir, servers.len()))?;
         }
         Ok(Self(servers.into_iter().map(|server| server.program).collect()))
     }
 
-    pub(super) fn victoria(bench: &BenchPaths) -> io::Result<Self> {
+    pub(in crate::suite) fn victoria(bench: &BenchPaths) -> io::Result<Self> {
         Ok(Self(vec![WriteReceiver::victoria(bench)?.program]))
     }
 
-    pub(super) fn prometheus(bench: &BenchPaths) -> io::Result<Self> {
+    pub(in crate::suite) fn prometheus(bench: &BenchPaths, flags: &[&str]) -> io::Result<Self> {
         let dir = bench.scratch("prometheus").map_err(Error::other)?;
         std::fs::write(dir.join("prometheus.yml"), "global: {}\n")?;
 
@@ -59,12 +62,13 @@ impl QueriedSystem {
         command.args(["--web.enable-remote-write-receiver", "--query.max-samples=500000000"]);
         command
             .args(["--config.file=prometheus.yml", "--storage.tsdb.path=data"])
+            .args(flags)
             .current_dir(&dir);
         Ok(Self(vec![ChildProgram::serve(command, free_port()?, &dir)?]))
     }
 
     /// Sends a remote-write body. Like any sender, it retries while the system is busy.
-    pub(super) fn write(&self, body: &[u8]) -> io::Result<()> {
+    pub(in crate::suite) fn write(&self, body: &[u8]) -> io::Result<()> {
         let mut http = HttpClient::connect(self.port())?;
         let request = PeerProcess::write(body);
         for _ in 0..WRITE_ATTEMPTS_MAX {
@@ -77,13 +81,13 @@ impl QueriedSystem {
     }
 
     /// Waits until its brokers have moved their samples to segments, where a dashboard finds nearly all of its own.
-    pub(super) fn await_seal(&self) -> io::Result<()> {
+    pub(in crate::suite) fn await_seal(&self) -> io::Result<()> {
         pause_until_seal();
         self.0.iter().try_for_each(|broker| await_seal(broker.port))
     }
 
     /// Waits until it has stopped compacting what it was sent.
-    pub(super) fn await_rest(&self) -> io::Result<()> {
+    pub(in crate::suite) fn await_rest(&self) -> io::Result<()> {
         let pids = self.pids();
         wait_until("a system is at rest", || {
             let before_ms = cpu_ms(&pids).unwrap_or(0.0);
@@ -92,12 +96,12 @@ impl QueriedSystem {
         })
     }
 
-    pub(super) fn get(&self, path: &str) -> io::Result<Vec<u8>> {
+    pub(in crate::suite) fn get(&self, path: &str) -> io::Result<Vec<u8>> {
         get(self.port(), path)
     }
 
     /// Sends a request over a connection that is open already, as a dashboard's is.
-    pub(super) fn time(&self, path: &str) -> io::Result<QueryCost> {
+    pub(in crate::suite) fn time(&self, path: &str) -> io::Result<QueryCost> {
         let request = |path| HttpRequest { method: "GET", path, head: "", body: &[] };
         let mut http = HttpClient::connect(self.port())?;
         http.must(&request("/-/healthy"))?;
@@ -115,7 +119,7 @@ impl QueriedSystem {
     }
 
     /// Returns the sum of its processes' largest resident sizes.
-    pub(super) fn peak_memory_mb(&self) -> io::Result<f64> {
+    pub(in crate::suite) fn peak_memory_mb(&self) -> io::Result<f64> {
         self.0.iter().map(|program| memory_mb(program.pid(), "VmHWM:")).sum()
     }
 
@@ -128,7 +132,17 @@ impl QueriedSystem {
     }
 }
 
-pub(super) const PROMETHEUS: &str = "prometheus";
+/// Returns the versions of VictoriaMetrics and Prometheus.
+pub(in crate::suite) fn peer_versions() -> io::Result<[String; 2]> {
+    let versions =
+        [VICTORIA, PROMETHEUS].map(|name| version_of(name, "--version").unwrap_or_default());
+    if !versions[1].contains("version 3.") {
+        return Err(Error::other("the prometheus on PATH must be of version 3"));
+    }
+    Ok(versions)
+}
+
+const PROMETHEUS: &str = "prometheus";
 const WRITE_ATTEMPTS_MAX: usize = 100;
 const REST_SPAN: Duration = Duration::from_secs(3);
 /// For each process.

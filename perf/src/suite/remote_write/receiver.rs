@@ -35,6 +35,7 @@ impl WriteReceiver {
         let dir = bench.scratch(&format!("victoria-{port}")).map_err(Error::other)?;
         let mut command = require_program(VICTORIA)?;
         command.arg(format!("-storageDataPath={}/data", dir.display()));
+        command.arg("-retentionPeriod=1y");
         command.arg(format!("-httpListenAddr=127.0.0.1:{port}"));
         let mut program = ChildProgram::start(command, &dir.join("log"))?;
         program.port = port;
