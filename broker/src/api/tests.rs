@@ -76,6 +76,15 @@ fn a_metric_may_have_floats_and_histograms() {
         samples: vec![(NOW_MS - 1000, 0.0)],
     });
     writer.samples(&parts).unwrap();
+
+    // That target has sent floats before.
+    let labels = Labels::of(&[("__name__", "up"), ("instance", "c"), ("job", "node")]);
+    writer
+        .samples(&[RemoteSeries {
+            labels,
+            samples: vec![(NOW_MS - 9000, 0.0), (NOW_MS - 5000, 1.0)],
+        }])
+        .unwrap();
     writer.commit(NOW_MS).unwrap();
 
     // The numbers of floats, histograms and warnings.
@@ -85,6 +94,8 @@ fn a_metric_may_have_floats_and_histograms() {
         ("sum(up)", [0, 0, 1]),
         ("histogram_count(up)", [1, 0, 0]),
         ("count(up) == 3", [1, 0, 0]),
+        ("count_over_time(up[1m]) == 3", [1, 0, 0]),
+        ("rate(up[1m])", [0, 0, 1]),
         ("sum(up > 1)", [1, 0, 1]),
         ("max(up) * on () histogram_sum(up)", [1, 0, 1]),
     ] {

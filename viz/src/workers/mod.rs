@@ -18,6 +18,7 @@ mod pools;
 mod queue;
 mod socket_dir;
 mod threads;
+mod turns;
 
 pub(crate) use pools::{WorkerPool, WorkerShare};
 pub(crate) use queue::{FinishedRequest, RequestQueue, ResponseTarget};

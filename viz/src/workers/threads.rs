@@ -11,6 +11,7 @@ use tiny_http::{Method, Request, Server};
 use super::pools::WorkerPool;
 use super::queue::{RequestQueue, TicketTable};
 use super::socket_dir::{BoundSocket, SocketDir};
+use super::turns::WorkerTurns;
 use crate::access::config::AccessConfig;
 use crate::config::VizConfig;
 use crate::relay::REQUEST_NUMBER;
@@ -54,11 +55,14 @@ impl HttpWorkers {
         let probe = self.server.recv_timeout(PROBE_TIMEOUT)?.ok_or(io::ErrorKind::TimedOut)?;
         drop(probe.into_writer());
 
+        let turns = Arc::new(WorkerTurns::default());
         for index in 0..self.pools.iter().map(|pool| pool.size(count)).sum() {
             let (server, tickets) = (Arc::clone(&self.server), Arc::clone(&tickets));
             let (router, waker) = (router.clone(), Arc::clone(waker));
+            let turns = Arc::clone(&turns);
             let thread = std::thread::Builder::new().name(format!("viz-worker-{index}"));
-            self.threads.push(thread.spawn(move || work(&server, &tickets, &router, &waker))?);
+            self.threads
+                .push(thread.spawn(move || work(&server, &turns, &tickets, &router, &waker))?);
         }
         Ok(queue)
     }
@@ -76,10 +80,16 @@ impl Drop for HttpWorkers {
     }
 }
 
-fn work(server: &Server, tickets: &TicketTable, router: &Router, waker: &Waker) {
+fn work(
+    server: &Server,
+    turns: &WorkerTurns,
+    tickets: &TicketTable,
+    router: &Router,
+    waker: &Waker,
+) {
     loop {
-        match server
-            .recv()
+        match turns
+            .take(|| server.recv())
             .and_then(|request| answer(request, tickets, router))
             .and_then(|()| waker.wake())
         {

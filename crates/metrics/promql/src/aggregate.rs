@@ -91,6 +91,24 @@ pub(crate) fn aggregate(
     Ok(out)
 }
 
+/// Folds the series that have equal labels into one. The result is sorted by labels.
+pub(crate) fn fold_equal_labels(
+    aggregation: Aggregation,
+    mut vector: Vector,
+    meter: &WorkMeter<'_>,
+) -> Result<Vector, QueryError> {
+    vector.sort_by(|a, b| a.labels.cmp(&b.labels));
+    let mut value_count = 0;
+    let folded = vector.chunk_by(|a, b| a.labels == b.labels).map(|equal| {
+        let members = Vec::from_iter(equal.iter().map(|series| series.values.as_slice()));
+        let values = fold(aggregation, &members, &[], meter)?;
+        value_count += values.stored.len();
+        meter.check_vector_size(value_count)?;
+        Ok(StepSeries { labels: equal[0].labels.clone(), values })
+    });
+    folded.collect()
+}
+
 /// Computes `count_values("name", v)`: one series for each distinct value in a group.
 ///
 /// # Errors

@@ -7,7 +7,7 @@
 use crate::deadline::WorkMeter;
 use crate::error::QueryError;
 use crate::memory::HeldBytes;
-use crate::step_values::StepValues;
+use crate::step_values::{StepValues, spanning};
 use crate::value::{ABSENT, NAME, SeriesLabels, StepSeries, Vector, drop_empty, is_absent};
 use foldhash::fast::RandomState;
 use foldhash::{HashMap, HashMapExt};
@@ -192,7 +192,7 @@ pub(crate) fn vectors(
         }
     }
 
-    let mut results = MatchedSeries::default();
+    let mut results = MatchedSeries::new(meter);
     let mut matched_steps: HashMap<SeriesLabels, StepValues> = HashMap::new();
     for series in many {
         let signature = matching.signature(&series.labels);
@@ -211,7 +211,9 @@ pub(crate) fn vectors(
 
             // Without a group modifier, each match group may yield only one sample at a step.
             if member_counts.get(&signature).is_some_and(|count| *count > 1)
-                && matched_steps.entry(signature.clone()).or_default().merge(&values)
+                && results
+                    .merger
+                    .merge(matched_steps.entry(signature.clone()).or_default(), &values)?
             {
                 return Err(QueryError::Execution(IMPLICIT_GROUP.to_owned()));
             }
@@ -237,6 +239,7 @@ pub(crate) fn sets(
     left: Vector,
     right: Vector,
     modifier: Option<&BinModifier>,
+    meter: &WorkMeter<'_>,
 ) -> Result<Vector, QueryError> {
     // Only the match groups are needed, so any operator will do.
     let matching = VectorMatching::new(BinaryOperator::Equal, modifier);
@@ -244,8 +247,12 @@ pub(crate) fn sets(
     // All three filter one side by the presence of the other. `a or b` is `a` together with `b unless a`.
     let (mask, mut filtered) = if token == T_LOR { (left, right) } else { (right, left) };
     let mut present: HashMap<SeriesLabels, StepValues> = HashMap::new();
+    let mut merger = ValueMerger::new(meter);
     for series in &mask {
-        present.entry(matching.signature(&series.labels)).or_default().merge(&series.values);
+        merger.merge(
+            present.entry(matching.signature(&series.labels)).or_default(),
+            &series.values,
+        )?;
     }
 
     let keeps_matches = match token {
@@ -267,7 +274,7 @@ pub(crate) fn sets(
     }
 
     // The right side may fill the gaps of a left series with the same labels; the two become one series.
-    let mut results = MatchedSeries::default();
+    let mut results = MatchedSeries::new(meter);
     for series in mask.into_iter().chain(drop_empty(filtered)) {
         results.add(series.labels, series.values, DUPLICATE_LABELS)?;
     }
@@ -278,8 +285,11 @@ pub(crate) fn sets(
 ///
 /// # Errors
 /// Two of them have a sample at the same step.
-pub(crate) fn merge_equal_labels(vector: Vector) -> Result<Vector, QueryError> {
-    let mut results = MatchedSeries::default();
+pub(crate) fn merge_equal_labels(
+    vector: Vector,
+    meter: &WorkMeter<'_>,
+) -> Result<Vector, QueryError> {
+    let mut results = MatchedSeries::new(meter);
     for series in vector {
         results.add(series.labels, series.values, DUPLICATE_LABELS)?;
     }
@@ -290,12 +300,18 @@ pub(crate) fn merge_equal_labels(vector: Vector) -> Result<Vector, QueryError> {
 pub(crate) const DUPLICATE_LABELS: &str = "vector cannot contain metrics with the same labelset";
 
 /// Collects series, and merges those with equal labels. The index holds no copy of the labels.
-#[derive(Default)]
-struct MatchedSeries {
+struct MatchedSeries<'a> {
+    merger: ValueMerger<'a>,
     vector: Vector,
     /// Indices into `vector`, by the hash of a series' labels and of the number of collisions before it.
     indices: HashMap<u64, usize>,
     hasher: RandomState,
+}
+
+/// Bounds what merging adds: two short series that lie far apart also get all the steps between them.
+struct ValueMerger<'a> {
+    meter: &'a WorkMeter<'a>,
+    gap_count: usize,
 }
 
 /// The modifiers of an operator between two vectors.
@@ -317,7 +333,30 @@ enum Cardinality {
     OneToMany,
 }
 
-impl MatchedSeries {
+impl<'a> ValueMerger<'a> {
+    fn new(meter: &'a WorkMeter<'a>) -> Self {
+        Self { meter, gap_count: 0 }
+    }
+
+    /// Like [`StepValues::merge`].
+    fn merge(&mut self, known: &mut StepValues, other: &StepValues) -> Result<bool, QueryError> {
+        let length = spanning([known.steps(), other.steps()]).len();
+        self.gap_count += length.saturating_sub(known.stored.len() + other.stored.len());
+        self.meter.check_vector_size(self.gap_count)?;
+        Ok(known.merge(other))
+    }
+}
+
+impl<'a> MatchedSeries<'a> {
+    fn new(meter: &'a WorkMeter<'a>) -> Self {
+        Self {
+            merger: ValueMerger::new(meter),
+            vector: Vector::new(),
+            indices: HashMap::new(),
+            hasher: RandomState::default(),
+        }
+    }
+
     /// Returns the index of the series with these labels, or reserves the next index for it.
     fn index_of(&mut self, labels: &SeriesLabels) -> usize {
         // If a hash is taken by other labels, hashing again with the next count finds another slot.
@@ -343,7 +382,7 @@ impl MatchedSeries {
             return Ok(());
         };
 
-        if known.values.merge(&values) {
+        if self.merger.merge(&mut known.values, &values)? {
             return Err(QueryError::Execution(format!("{error_text}: {}", known.labels)));
         }
         Ok(())
@@ -398,8 +437,14 @@ impl<'a> VectorMatching<'a> {
         if steps.is_empty() {
             return None;
         }
-        let pairs = many.within(&steps).iter().zip(one.within(&steps));
-        let stored = pairs.map(|(&many, &one)| self.value(many, one)).collect();
+
+        // Joins and ratios get loops of their own, which compile to vector instructions.
+        let columns = [many.within(&steps), one.within(&steps)];
+        let stored = match self.operator {
+            BinaryOperator::Mul => map_pairs(columns, |many, one| many * one),
+            BinaryOperator::Div if !self.is_swapped() => map_pairs(columns, |many, one| many / one),
+            _ => map_pairs(columns, |many, one| self.value(many, one)),
+        };
         Some(StepValues { first_step: steps.start, stored })
     }
 
@@ -439,6 +484,15 @@ impl<'a> VectorMatching<'a> {
         }
         labels
     }
+}
+
+/// Combines two columns at the steps where both have a sample.
+fn map_pairs([first, second]: [&[f64]; 2], combine: impl Fn(f64, f64) -> f64) -> Vec<f64> {
+    let values = first.iter().zip(second).map(|(&first, &second)| {
+        let combined = combine(first, second);
+        if is_absent(first) || is_absent(second) { ABSENT } else { combined }
+    });
+    values.collect()
 }
 
 /// Returns values that have a sample wherever any series has one.

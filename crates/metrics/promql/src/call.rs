@@ -34,7 +34,7 @@ impl Evaluation<'_> {
 
         // Dropping the name or rewriting a label can give two series the same labels.
         let vector = if function.keeps_name() { vector } else { drop_names(vector) };
-        binary::merge_equal_labels(vector).map(ExpressionValue::Vector)
+        binary::merge_equal_labels(vector, &self.meter).map(ExpressionValue::Vector)
     }
 
     /// Applies a function that maps each sample on its own to the values of an instant vector.
@@ -102,8 +102,8 @@ impl Evaluation<'_> {
         };
 
         match function.output {
-            RangeOutput::DropsName => binary::merge_equal_labels(drop_names(vector)),
-            RangeOutput::KeepsName => binary::merge_equal_labels(vector),
+            RangeOutput::DropsName => binary::merge_equal_labels(drop_names(vector), &self.meter),
+            RangeOutput::KeepsName => binary::merge_equal_labels(vector, &self.meter),
             RangeOutput::Combined(combine) => combine(&vector, argument, steps.count),
         }
     }

@@ -17,9 +17,10 @@ use crate::value::{StepGrid, Vector};
 use crate::version::PromQlVersion;
 use crate::windows::LeafTiming;
 use promql_parser::parser::{AtModifier, Expr, Offset, VectorSelector};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::SystemTime;
-use strobe_store::{Store, TimeRange};
+use strobe_store::{LabelMatcher, Store, TimeRange};
 
 /// One query being evaluated.
 pub(crate) struct Evaluation<'a> {
@@ -73,8 +74,8 @@ pub(crate) struct HistogramUse {
     pub(crate) is_in_function: AtomicBool,
     /// The error that is being returned is that of a selected histogram.
     pub(crate) was_refused: AtomicBool,
-    /// The selection that was last refused had floats too.
-    pub(crate) was_mixed: AtomicBool,
+    /// The matchers of the selection that was last refused, unless it had floats too.
+    pub(crate) unmixed: Mutex<Option<Vec<LabelMatcher>>>,
     /// Selections leave histograms out, with a warning.
     pub(crate) are_left_out: AtomicBool,
 }
@@ -85,7 +86,7 @@ impl HistogramUse {
             may_be_result,
             is_in_function: false.into(),
             was_refused: false.into(),
-            was_mixed: false.into(),
+            unmixed: Mutex::default(),
             are_left_out: false.into(),
         }
     }

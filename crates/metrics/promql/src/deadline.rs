@@ -38,7 +38,7 @@ pub struct Deadline<'a> {
 #[derive(Debug)]
 pub(crate) struct WorkMeter<'a> {
     deadline: Deadline<'a>,
-    values_max: usize,
+    pub(crate) values_max: usize,
     work: AtomicU64,
     pub(crate) memory: QueryMemory,
 }

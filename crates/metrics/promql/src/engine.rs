@@ -16,6 +16,7 @@ use crate::peers::{PeerSelection, PeerSelectionResult, PeerSelector, PeerStores}
 use crate::pushdown::{self, StepsQuestion};
 use crate::read_plan::ReadBudget;
 use crate::result_cache::{CacheableQuery, ChangesQuestion, ResultCache, look_ahead_ms};
+use crate::runs::{SHORT_WINDOW_SHARE, longest_window};
 use crate::scope::LabelScope;
 use crate::standing::{SharedWork, StandingQuery, StandingRound, answer_peer};
 use crate::syntax::{matchers, millis, without_parens};
@@ -478,8 +479,14 @@ impl QueryEngine {
         }
 
         let ahead_ms = look_ahead_ms(&mut expr).filter(|_| self.is_caching && steps.count > 1);
+        let has_long_windows = millis(longest_window(&mut expr))?
+            > range.end_ms.saturating_sub(range.start_ms) / SHORT_WINDOW_SHARE;
 
         self.evaluate(range, limits, deadline, |evaluation| {
+            // Each run would read most samples again, so there are as few as possible.
+            if has_long_windows {
+                evaluation.meter.values_max = limits.values_max;
+            }
             let matrix = match ahead_ms.filter(|_| evaluation.budget.is_raw(&self.options)) {
                 Some(ahead_ms) => {
                     let query = CacheableQuery { text, expr: &expr, steps, ahead_ms };

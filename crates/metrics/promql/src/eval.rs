@@ -81,7 +81,10 @@ impl Evaluation<'_> {
             }
             ExpressionValue::Vector(vector) => {
                 let negated = map_samples(vector, |value, _| -value);
-                ExpressionValue::Vector(binary::merge_equal_labels(drop_names(negated))?)
+                ExpressionValue::Vector(binary::merge_equal_labels(
+                    drop_names(negated),
+                    &self.meter,
+                )?)
             }
             ExpressionValue::Text(_) => {
                 return Err(QueryError::Parse("a string cannot be negated".to_owned()));
@@ -119,7 +122,8 @@ impl Evaluation<'_> {
         }
         match combine(expr.op, modifier, [left, right], &self.meter)? {
             ExpressionValue::Vector(vector) if expr.op.id() == T_ATAN2 => {
-                binary::merge_equal_labels(drop_names(vector)).map(ExpressionValue::Vector)
+                binary::merge_equal_labels(drop_names(vector), &self.meter)
+                    .map(ExpressionValue::Vector)
             }
             value => Ok(value),
         }

@@ -11,6 +11,7 @@ use promql_parser::parser::token::{
     T_TOPK, TokenId,
 };
 use serde::{Deserialize, Serialize};
+use std::ops::Range;
 
 /// An operator that aggregates the series of a group. Brokers send each other the names of its variants.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -123,8 +124,7 @@ impl RunningFold {
         match self.aggregation.fold_kind() {
             FoldKind::Value => self.add_to_values(member),
             FoldKind::Sum => {
-                let [counts, sums, lost] =
-                    self.columns.each_mut().map(|column| column.cover(member.steps(), 0.0));
+                let [counts, sums, lost] = self.cover(member.steps());
                 for (((sum, lost), count), &value) in
                     sums.iter_mut().zip(lost).zip(counts).zip(member.stored)
                 {
@@ -138,8 +138,7 @@ impl RunningFold {
             }
             // With the steps in the inner loop, no division has to wait for the result of the one before.
             FoldKind::Moments => {
-                let [counts, means, squares] =
-                    self.columns.each_mut().map(|column| column.cover(member.steps(), 0.0));
+                let [counts, means, squares] = self.cover(member.steps());
                 for (((n, mean), squares), &value) in
                     counts.iter_mut().zip(means).zip(squares).zip(member.stored)
                 {
@@ -171,8 +170,7 @@ impl RunningFold {
             }
             [counts, second, third] => {
                 let kind = self.aggregation.fold_kind();
-                let [own_counts, own_second, own_third] =
-                    self.columns.each_mut().map(|column| column.cover(counts.steps(), 0.0));
+                let [own_counts, own_second, own_third] = self.cover(counts.steps());
                 for (index, step) in counts.steps().enumerate() {
                     let own = [own_counts[index], own_second[index], own_third[index]];
                     let other = [counts, second, third].map(|column| column.at(step));
@@ -205,6 +203,11 @@ impl RunningFold {
             };
         }
         results
+    }
+
+    fn cover(&mut self, steps: Range<usize>) -> [&mut [f64]; 3] {
+        let [first, second, third] = &mut self.columns;
+        [first.cover(steps.clone(), 0.0), second.cover(steps.clone(), 0.0), third.cover(steps, 0.0)]
     }
 
     fn add_to_values(&mut self, member: StepSlice<'_>) {

@@ -78,7 +78,7 @@ impl<'a> VectorOperators<'a> {
     /// # Errors
     /// Two of them have a sample at the same step.
     pub fn merge_equal_labels(vector: Vec<StepSeries>) -> Result<Vec<StepSeries>, QueryError> {
-        binary::merge_equal_labels(vector)
+        binary::merge_equal_labels(vector, &WorkMeter::new(Deadline::never(), usize::MAX))
     }
 }
 
@@ -134,7 +134,7 @@ pub(crate) fn combine(
         let (ExpressionValue::Vector(left), ExpressionValue::Vector(right)) = (left, right) else {
             return Err(QueryError::Parse("set operators take instant vectors".to_owned()));
         };
-        return binary::sets(token.id(), left, right, modifier).map(ExpressionValue::Vector);
+        return binary::sets(token.id(), left, right, modifier, meter).map(ExpressionValue::Vector);
     }
 
     let returns_bool = modifier.is_some_and(|modifier| modifier.return_bool);
@@ -160,5 +160,5 @@ pub(crate) fn combine(
     };
 
     // A filter may have emptied a series, and dropping the metric name may have made two equal.
-    Ok(ExpressionValue::Vector(binary::merge_equal_labels(drop_empty(vector))?))
+    Ok(ExpressionValue::Vector(binary::merge_equal_labels(drop_empty(vector), meter)?))
 }

@@ -14,9 +14,9 @@ use crate::read_plan::{ReadPlan, Tier, TierChoice};
 use crate::reduce::LeafReduction;
 use crate::runs::EvaluatedRun;
 use crate::selector::{HistogramParts, Selection};
-use crate::value::{Vector, value_count};
+use crate::value::Vector;
 use std::ops::Range;
-use strobe_store::{LabelMatcher, SelectedPart, StoreError, WholeFrom};
+use strobe_store::{LabelMatcher, SelectedPart, WholeFrom};
 
 /// Some steps of a leaf, and the series that are selected for them.
 pub(crate) struct LeafPiece {
@@ -58,8 +58,7 @@ impl Evaluation<'_> {
             }
 
             // What the peers have sent and the buffers of the scan are freed with the piece.
-            self.join_run(&mut joined, EvaluatedRun { steps, vector }, held)?;
-            self.meter.check_vector_size(value_count(&joined))
+            self.join_run(&mut joined, EvaluatedRun { steps, vector }, self.meter.values_max, held)
         };
 
         // Raw samples are the newest, so this goes back from the last step.
@@ -67,8 +66,6 @@ impl Evaluation<'_> {
         while self.may_push_down(leaf)
             && let Some(steps) = self.last_raw_piece(leaf, rest.end)
         {
-            let samples_max = self.samples_for_piece(rest.len().div_ceil(steps.len()));
-            let scanned = self.samples_scanned();
             let Some(vector) =
                 self.push_down(matchers, &leaf.with_steps(steps.clone()), grouping.cloned())?
             else {
@@ -76,11 +73,6 @@ impl Evaluation<'_> {
             };
             rest.end = steps.start;
             join(steps, vector)?;
-
-            let is_rest_raw = !rest.is_empty() && self.last_raw_piece(leaf, 1).is_some();
-            if is_rest_raw && self.samples_scanned() - scanned > samples_max {
-                return Err(StoreError::SamplesMax { max: self.limits.samples_max }.into());
-            }
         }
 
         self.each_piece(matchers, leaf, rest, HistogramParts::Refused, &mut |piece| {

@@ -12,9 +12,9 @@ use crate::reduce::{LeafReduction, StepReducer};
 use crate::rollups::{RollupWindow, RowTimeline};
 use crate::step_values::StepValues;
 use crate::summaries::SummaryUse;
-use crate::value::{ABSENT, is_absent, seconds};
+use crate::value::{ABSENT, StepGrid, is_absent, seconds};
 use crate::windows::WindowBounds;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use strobe_store::{PageDepth, RollupRow, StoreError, TimeRange, WholeFrom};
 
 /// A resolution at which samples are stored, the finest first.
@@ -55,6 +55,8 @@ pub(crate) struct ReadBudget {
     finest: Tier,
     could_use_minutes: AtomicBool,
     could_use_hours: AtomicBool,
+    /// The longest time that has been divided into runs. Their selectors are as long as that together.
+    divided_ms: AtomicI64,
 }
 
 /// What decides the tiers of one selector's steps.
@@ -148,16 +150,24 @@ impl ReadBudget {
     /// Returns how a selector chooses its tiers, and notes whether a later attempt could read less of it.
     pub(crate) fn choice_for(&self, leaf: &LeafReduction, options: &ReadOptions) -> TierChoice {
         let TimeRange { start_ms, end_ms } = leaf.time_range();
-        let coarsest = match end_ms.saturating_sub(start_ms) {
-            HOURS_SPAN_MS_MIN.. => Tier::Hours,
-            MINUTES_SPAN_MS_MIN.. => Tier::Minutes,
-            _ => Tier::Raw,
-        };
+        let divided_ms =
+            if leaf.timing.steps.count > 1 { self.divided_ms.load(Ordering::Relaxed) } else { 0 };
+        let coarsest =
+            match end_ms.saturating_sub(start_ms).max(divided_ms.saturating_add(leaf.back_ms())) {
+                HOURS_SPAN_MS_MIN.. => Tier::Hours,
+                MINUTES_SPAN_MS_MIN.. => Tier::Minutes,
+                _ => Tier::Raw,
+            };
         self.could_use_minutes.fetch_or(coarsest >= Tier::Minutes, Ordering::Relaxed);
         self.could_use_hours.fetch_or(coarsest == Tier::Hours, Ordering::Relaxed);
 
         let prefers_minutes = options.prefers_minutes && lies_on_minutes(leaf);
         TierChoice { finest: self.finest.min(coarsest), coarsest, prefers_minutes }
+    }
+
+    pub(crate) fn note_divided(&self, steps: StepGrid) {
+        self.divided_ms
+            .fetch_max(steps.at(steps.count - 1).saturating_sub(steps.start_ms), Ordering::Relaxed);
     }
 
     /// Returns whether this attempt reads raw samples wherever there are any.

@@ -6,9 +6,12 @@
 use crate::context::Evaluation;
 use crate::error::{QueryError, VALUE_COUNT, check_value_count};
 use crate::memory::HeldBytes;
+use crate::step_values::spanning;
+use crate::syntax::operands;
 use crate::value::{ExpressionValue, RawSeries, SeriesLabels, StepGrid, StepSeries, Vector};
 use promql_parser::parser::Expr;
 use std::ops::Range;
+use std::time::Duration;
 
 /// The steps that are still to be evaluated, and how many of them the next run takes.
 pub(crate) struct StepRuns {
@@ -52,6 +55,7 @@ impl StepRuns {
                 Err(error) => return Err(error),
             }
 
+            evaluation.budget.note_divided(self.grid);
             evaluation.uncount_samples(evaluation.samples_scanned() - scanned);
             evaluation.meter.memory.settle(held, 0)?;
             evaluation.meter.deadline().check()?;
@@ -130,12 +134,21 @@ impl Evaluation<'_> {
         &self,
         joined: &mut Vector,
         mut run: EvaluatedRun,
+        values_max: usize,
         held: usize,
     ) -> Result<(), QueryError> {
         run.vector.iter_mut().for_each(|series| series.values.first_step += run.steps.start);
         joined.append(&mut run.vector);
 
         joined.sort_by(|a, b| a.labels.cmp(&b.labels));
+
+        // A series also gets the steps between its runs, which may be far more than it has.
+        let equal = joined.chunk_by(|a, b| a.labels == b.labels);
+        let value_count =
+            equal.map(|runs| spanning(runs.iter().map(|run| run.values.steps())).len()).sum();
+        check_value_count(value_count, values_max)?;
+        self.meter.memory.settle(held, value_count.saturating_mul(size_of::<f64>()))?;
+
         joined.dedup_by(|later, earlier| {
             let is_same = later.labels == earlier.labels;
             if is_same {
@@ -148,3 +161,14 @@ impl Evaluation<'_> {
         self.meter.memory.settle(held, joined.iter().map(StepSeries::bytes).sum())
     }
 }
+
+/// Returns the longest window over stored samples. Neighbouring runs both read that much.
+pub(crate) fn longest_window(expr: &mut Expr) -> Duration {
+    match expr {
+        Expr::MatrixSelector(matrix) => matrix.range,
+        other => operands(other).into_iter().map(longest_window).max().unwrap_or_default(),
+    }
+}
+
+/// A window is short, and is cheap to read for two runs, if the range has so many of them.
+pub(crate) const SHORT_WINDOW_SHARE: i64 = 4;

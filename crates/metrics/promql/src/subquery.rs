@@ -3,15 +3,15 @@
 //! One that is too large is evaluated in [`crate::runs`]. Sums, counts, means and extremes are then put together from
 //! those of each run. The other functions need all values of a window at once.
 
-use crate::aggregate::{Aggregation, fold};
+use crate::aggregate::{Aggregation, fold_equal_labels};
 use crate::context::Evaluation;
 use crate::error::{QueryError, check_value_count};
 use crate::memory::HeldBytes;
 use crate::range_functions::RangeFunction;
 use crate::reduce::{LeafReduction, StepReducer};
-use crate::runs::{EvaluatedRun, StepRuns};
+use crate::runs::{EvaluatedRun, SHORT_WINDOW_SHARE, StepRuns};
 use crate::syntax::millis;
-use crate::value::{NAME, RawSeries, StepGrid, StepSeries, Vector, value_count};
+use crate::value::{NAME, RawSeries, StepGrid, StepSeries, Vector};
 use crate::windows::WindowBounds;
 use promql_parser::parser::{Expr, SubqueryExpr};
 use strobe_store::TimeRange;
@@ -77,7 +77,7 @@ impl Evaluation<'_> {
                 return self.reduce_points(run.vector, inner, leaf);
             }
             if totals.is_empty() {
-                self.join_run(&mut joined, run, held)?;
+                self.join_run(&mut joined, run, usize::MAX, held)?;
                 continue;
             }
             totals.iter_mut().try_for_each(|total| total.add(self, &run, inner))?;
@@ -201,19 +201,14 @@ impl RunningTotal {
             steps,
             &self.leaf,
         )?);
-        self.vector.sort_by(|a, b| a.labels.cmp(&b.labels));
-
-        let combined = self.vector.chunk_by(|a, b| a.labels == b.labels).map(|equal| {
-            let members = Vec::from_iter(equal.iter().map(|series| series.values.as_slice()));
-            let values = fold(self.aggregation, &members, &[], &evaluation.meter)?;
-            Ok(StepSeries { labels: equal[0].labels.clone(), values })
-        });
-        self.vector = combined.collect::<Result<_, QueryError>>()?;
-        evaluation.meter.check_vector_size(value_count(&self.vector))
+        self.vector = fold_equal_labels(
+            self.aggregation,
+            std::mem::take(&mut self.vector),
+            &evaluation.meter,
+        )?;
+        Ok(())
     }
 }
 
-/// Neighbouring runs of outer steps both evaluate one window, which is little if they span so many.
-const SHORT_WINDOW_SHARE: i64 = 4;
 /// Prometheus' default for `[range:]`: its evaluation interval.
 const SUBQUERY_STEP_MS: i64 = 60_000;

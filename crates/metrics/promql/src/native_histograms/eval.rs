@@ -87,7 +87,7 @@ impl Evaluation<'_> {
                 let scale = |value, step: usize| {
                     if it.op.id() == T_DIV { value / numbers[step] } else { value * numbers[step] }
                 };
-                return merge_equal_labels(drop_names(map_samples(floats, scale)));
+                return merge_equal_labels(drop_names(map_samples(floats, scale)), &self.meter);
             }
             Expr::Call(call) => format!("{}()", call.func.name),
             Expr::Aggregate(it) => format!("{}()", it.op),
@@ -164,6 +164,7 @@ impl Evaluation<'_> {
         let memory = &self.meter.memory;
         let mut kept = memory.held();
         let matchers = matchers(selector)?;
+        let changes = self.kind_changes(&matchers, &leaf)?;
         let of_parts = with_empty_part(&matchers, MatchOp::NotEqual);
         self.each_piece(
             &of_parts,
@@ -177,6 +178,11 @@ impl Evaluation<'_> {
                     }
                     by_step.splice(..0, std::iter::repeat_n(None, piece.steps.start));
                     by_step.resize(steps.count, None);
+                    for &step in
+                        changes.get(&labels).iter().flat_map(|displaced| &displaced.histograms)
+                    {
+                        by_step[step] = None;
+                    }
                     let labels = if drops_name { labels.without_name() } else { labels };
 
                     let held = memory.held();
@@ -194,8 +200,14 @@ impl Evaluation<'_> {
             },
         )?;
 
-        let floats = self.read_stored(&with_empty_part(&matchers, MatchOp::Equal), &leaf)?;
-        if drops_name { merge_equal_labels(drop_names(floats)) } else { Ok(floats) }
+        let mut floats = self.read_stored(&with_empty_part(&matchers, MatchOp::Equal), &leaf)?;
+        for series in &mut floats {
+            for &step in changes.get(&series.labels).iter().flat_map(|displaced| &displaced.floats)
+            {
+                *series.values.slot(step) = ABSENT;
+            }
+        }
+        if drops_name { merge_equal_labels(drop_names(floats), &self.meter) } else { Ok(floats) }
     }
 
     fn histograms_of_samples(

@@ -9,17 +9,20 @@
 
 mod estimates;
 mod eval;
+mod kind_changes;
 mod rollups;
 mod rows;
 
 pub(crate) use estimates::{fraction, quantile, variance};
 pub use rows::{HistogramSeries, regroup_histograms};
 
+use crate::aggregate::{Aggregation, aggregate, fold_equal_labels};
 use crate::binary::merge_equal_labels;
 use crate::call_arguments::FunctionCall;
 use crate::context::{Evaluation, HistogramUse};
 use crate::error::QueryError;
 use crate::memory::HeldBytes;
+use crate::peers::{PeerSelection, PeerSelectionResult};
 use crate::step_values::StepValues;
 use crate::syntax::operands;
 use crate::value::{ExpressionValue, NAME, StepGrid, StepSeries, Vector};
@@ -31,7 +34,8 @@ use regex::Regex;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use strobe_formats::native_histogram::{NativeHistogram, PART_LABEL};
-use strobe_store::{LabelMatcher, MatchOp, SelectedPart};
+use strobe_store::{LabelMatcher, MatchOp, PageDepth, SelectedPart};
+use strobe_wire::sync::lock;
 
 /// What has become of the operand of a histogram function.
 pub(crate) struct HistogramOperand {
@@ -129,7 +133,7 @@ impl Evaluation<'_> {
         })?;
         out.extend(floats);
         self.notes.set_returns_histograms();
-        merge_equal_labels(out).map(ExpressionValue::Vector)
+        merge_equal_labels(out, &self.meter).map(ExpressionValue::Vector)
     }
 
     /// Evaluates again what has failed at a histogram, if it only asks whether samples exist. The counts tell that.
@@ -162,9 +166,30 @@ impl Evaluation<'_> {
         ));
         self.histograms.forget_refusal();
 
-        let mut vector = self.vector(&expr, steps)?;
-        vector.iter_mut().for_each(|series| series.labels.set(PART_LABEL, String::new()));
-        merge_equal_labels(vector).map(ExpressionValue::Vector)
+        // A series that has changed its kind is stored as two, and counts as one.
+        let as_one = |expr: &Expr, aggregation| {
+            let mut vector = self.vector(expr, steps)?;
+            vector.iter_mut().for_each(|series| series.labels.set(PART_LABEL, String::new()));
+            fold_equal_labels(aggregation, vector, &self.meter)
+        };
+        let vector = match &expr {
+            Expr::Aggregate(outer) => {
+                let aggregation =
+                    if outer.op.id() == T_COUNT { Aggregation::Count } else { Aggregation::Group };
+                aggregate(
+                    aggregation,
+                    as_one(&outer.expr, Aggregation::Group)?,
+                    outer.modifier.as_ref(),
+                    &[],
+                    &self.meter,
+                )
+            }
+            Expr::Call(call) if call.func.name == "count_over_time" => {
+                as_one(&expr, Aggregation::Sum)
+            }
+            _ => as_one(&expr, Aggregation::Max),
+        };
+        vector.map(ExpressionValue::Vector)
     }
 
     /// Evaluates again what has failed at a metric of both kinds, unless it can be computed for histograms too.
@@ -186,9 +211,9 @@ impl Evaluation<'_> {
         error: QueryError,
         read: impl FnOnce() -> Result<T, QueryError>,
     ) -> Result<T, QueryError> {
-        let HistogramUse { was_refused, was_mixed, are_left_out, .. } = &self.histograms;
+        let HistogramUse { was_refused, are_left_out, .. } = &self.histograms;
         if !was_refused.load(Ordering::Relaxed)
-            || !was_mixed.swap(false, Ordering::Relaxed)
+            || !self.was_mixed()?
             || are_left_out.swap(true, Ordering::Relaxed)
         {
             return Err(error);
@@ -197,6 +222,29 @@ impl Evaluation<'_> {
         let floats = read();
         are_left_out.store(false, Ordering::Relaxed);
         floats
+    }
+
+    /// Returns whether the selector that was last refused has floats too. It may have them only in another piece or run.
+    fn was_mixed(&self) -> Result<bool, QueryError> {
+        let Some(matchers) = lock(&self.histograms.unmixed).clone() else { return Ok(true) };
+        let matchers = &with_empty_part(&self.scope.narrow(&matchers), MatchOp::Equal);
+        let limits = self.limits.store();
+
+        let selection = PeerSelection {
+            matchers,
+            range: self.range,
+            depth: PageDepth::Names,
+            limits,
+            labels: None,
+        };
+        let sent = self
+            .peer_selector
+            .map(|peers| peers.select(selection, self.store, self.meter.deadline()));
+        let store = match sent.transpose()? {
+            Some(PeerSelectionResult::All(parts)) => self.store.with(parts),
+            _ => self.store.clone(),
+        };
+        Ok(!store.select(matchers, self.range, &limits)?.is_empty())
     }
 
     /// Checks a selection that is to be read as numbers. Returns the matchers to use instead, if any.
@@ -216,7 +264,8 @@ impl Evaluation<'_> {
             let has_floats = |part: &SelectedPart| {
                 (0..part.len()).any(|series| part.label(series, PART_LABEL).is_none())
             };
-            self.histograms.was_mixed.store(parts.iter().any(has_floats), Ordering::Relaxed);
+            *lock(&self.histograms.unmixed) =
+                (!parts.iter().any(has_floats)).then(|| matchers.to_vec());
             self.histograms.was_refused.store(true, Ordering::Relaxed);
             return Err(QueryError::Execution(format!("{metric} is a native histogram: {ADVICE}")));
         }

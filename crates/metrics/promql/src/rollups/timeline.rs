@@ -177,12 +177,14 @@ impl RowNeighbours<'_> {
             return Some(before_end_ms);
         }
 
-        // Rollups do not record when a marker was written. It takes the place of the next sample, or comes soon after.
+        // Rollups do not record when a marker was written. It takes the place of the next sample. Any later, and a target
+        // that ends while it is down would be down for longer than it was.
+        let previous_ms = self.continued().and_then(|previous| previous.last_ms);
         let interval_ms = match sample_count(self.row) {
-            1 => self.step_ms,
+            1 => previous_ms.map_or(USUAL_INTERVAL_MS, |previous_ms| bounds.end_ms - previous_ms),
             count => (bounds.end_ms - bounds.start_ms) / (count - 1),
         };
-        Some(before_end_ms.min(bounds.end_ms + 2 * interval_ms))
+        Some(before_end_ms.min(bounds.end_ms + (interval_ms - 1).max(0)))
     }
 
     /// Returns the row that this one follows without a break.
@@ -205,3 +207,6 @@ impl RowNeighbours<'_> {
 fn sample_count(row: &RollupRow) -> i64 {
     rounded(row.count).clamp(1, u32::MAX.into())
 }
+
+/// Prometheus' default scrape interval, for a series with a single sample.
+const USUAL_INTERVAL_MS: i64 = 60_000;

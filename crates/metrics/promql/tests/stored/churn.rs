@@ -85,6 +85,26 @@ fn a_series_takes_memory_only_for_the_steps_of_its_life() {
 }
 
 #[test]
+fn short_runs_of_a_long_query_may_read_rollups() {
+    let pods = PodStore::new("churn-coarse", Arrival::Live);
+    let engine = QueryEngine::new(pods.store.clone()).for_query();
+    let limits = QueryLimits { values_max: 700, samples_max: 5000, ..QueryLimits::usual() };
+    let range = TimeRange { start_ms: T0 - 180 * MINUTE, ..RANGE };
+    engine.range("count(cpu > 0)", range, STEP_MS, &limits, Deadline::never()).unwrap();
+    assert!(engine.notes()[0].contains("1-hour"), "{:?}", engine.notes());
+}
+
+#[test]
+fn the_gap_between_merged_series_counts_against_the_limit() {
+    let pods = PodStore::new("churn-gaps", Arrival::Backfilled);
+    let engine = QueryEngine::new(pods.store.clone());
+    let query = r#"count(cpu{pod=~"p[2-9]."} or cpu{pod=~"p[2-9]."} offset 5h)"#;
+    let limits = QueryLimits { values_max: 50_000, ..QueryLimits::usual() };
+    engine.for_query().range(query, RANGE, 4000, &limits, Deadline::never()).unwrap();
+    assert!(engine.take_peak_bytes() < 3 * 8 * limits.values_max);
+}
+
+#[test]
 fn a_fixed_window_is_computed_once() {
     let pods = PodStore::new("churn-fixed", Arrival::Live);
 

@@ -4,6 +4,7 @@ use super::churn_world::{HOUR, MINUTE};
 use super::fixtures::{Place, T0, settle};
 use super::*;
 use strobe_promql::{Deadline, QueryEngine, QueryLimits, QueryOutput};
+use strobe_wire::schema::STALE;
 
 #[test]
 fn downtime_is_within_5_percent_on_hours() {
@@ -48,4 +49,34 @@ fn downtime_is_within_5_percent_on_hours() {
             "{query}: {found:?}, not {down_minutes}"
         );
     }
+}
+
+/// The last sample of a series that had ended counted for two intervals.
+#[test]
+fn a_target_that_ends_while_it_is_down_adds_no_downtime() {
+    let place = Place::new("outages-ended");
+    let config =
+        StoreConfig { raw_retention_ms: HOUR, minute_retention_ms: HOUR, ..place.config() };
+    let OpenedStore { store, mut writer, .. } = OpenedStore::open(config, T0).unwrap();
+
+    let lives: [&[f64]; 3] = [&[0.0], &[0.0, 0.0, 0.0], &[1.0, 1.0, 0.0, 0.0, 1.0, 1.0]];
+    for (start, life) in (0..60).flat_map(|start| lives.map(|life| (start, life))) {
+        let times = (start..).map(|minute| T0 + minute * MINUTE + 4000);
+        let samples = times.zip(life.iter().copied().chain([f64::from_bits(STALE)])).collect();
+        let labels = Labels::of(&[
+            ("__name__", "up"),
+            ("job", "pods"),
+            ("instance", &format!("{start}-{}", life.len())),
+        ]);
+        writer.samples(&[RemoteSeries { labels, samples }]).unwrap();
+    }
+    writer.commit(T0 + 2 * HOUR).unwrap();
+    (1..5).for_each(|day| settle(&mut writer, T0 + day * 24 * HOUR + MINUTE));
+
+    let engine = QueryEngine::new(store).for_query();
+    let query = "sum(sum_over_time((up == bool 0)[1d:1m]))";
+    let output = engine.instant(query, T0 + 3 * HOUR, &QueryLimits::usual(), Deadline::never());
+    let Ok(QueryOutput::Vector(found)) = output else { panic!("{output:?}") };
+    assert!(engine.notes()[0].contains("1-hour"), "{:?}", engine.notes());
+    assert!((found[0].1.value - 360.0).abs() < 1.0, "{found:?}");
 }

@@ -360,10 +360,19 @@ pub(crate) fn take_stored<'a>(
         // Each plane has `count` bytes, so all of them are needed even for the first few values.
         let planes = cursor.slice(1 + count.checked_mul(8).ok_or("too many samples")?)?;
         let mut last = 0;
-        for index in 0..upto {
-            let plane = |n: usize| planes.get(1 + n * count + index).copied().unwrap_or(0);
-            last ^= u64::from_be_bytes([0, 1, 2, 3, 4, 5, 6, 7].map(plane));
-            emit(last);
+        for start in (0..upto).step_by(XOR_BATCH) {
+            // A plane at a time, the bytes are gathered by vector instructions.
+            let mut batch = [0_u64; XOR_BATCH];
+            let batch = &mut batch[..XOR_BATCH.min(upto - start)];
+            for plane in 0..8 {
+                for (bits, byte) in batch.iter_mut().zip(&planes[1 + plane * count + start..]) {
+                    *bits = *bits << 8 | u64::from(*byte);
+                }
+            }
+            for bits in batch {
+                last ^= *bits;
+                emit(last);
+            }
         }
         return Ok(());
     }
@@ -444,7 +453,12 @@ impl ColumnHeader {
         }
         let [start] = cursor.array()?;
         let mut reader = rice::RiceReader::new(bits, start);
-        predictor.reconstruct(count, || Ok(reader.take()), each)?;
+        predictor.reconstruct(
+            count,
+            #[inline(always)]
+            || Ok(reader.take()),
+            each,
+        )?;
         if reader.is_cut_off() { Err("truncated".to_owned()) } else { Ok(()) }
     }
 }
@@ -501,6 +515,7 @@ const VARINT: u8 = 1;
 const RICE: u8 = 2;
 /// Codec: XOR with the previous sample, in byte planes.
 const XOR: u8 = 3;
+const XOR_BATCH: usize = 64;
 /// A flag on a codec: another column of the group is subtracted.
 const HAS_REFERENCE: u8 = 4;
 /// In place of a scale: the values are integers, not converted floats.

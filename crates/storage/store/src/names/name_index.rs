@@ -170,11 +170,20 @@ impl NameIndex {
 }
 
 impl NameIndexBuilder {
-    pub(crate) fn add_section(&mut self, schema: &Schema, source: &Labels) {
+    /// With `only_metric`, the other series get no labels. The index then serves only matchers that require it.
+    pub(crate) fn add_section(
+        &mut self,
+        schema: &Schema,
+        source: &Labels,
+        only_metric: Option<&str>,
+    ) {
         let first_run = self.index.by_section.len();
-        let mut series = position(self.index.series_count());
+        let first = position(self.index.series_count());
 
-        for column in &schema.columns {
+        for (series, column) in (first..).zip(&schema.columns) {
+            if only_metric.is_some_and(|metric| metric != column.name) {
+                continue;
+            }
             let own = column.labels.0.iter().map(|(name, value)| (name.as_str(), value));
             for (name, value) in [(METRIC_NAME, &column.name)].into_iter().chain(own) {
                 let label = self.add_label(name, value, series);
@@ -187,9 +196,8 @@ impl NameIndexBuilder {
             {
                 self.add_label(name, value, series);
             }
-            series += 1;
         }
-        self.index.series_ends.push(series);
+        self.index.series_ends.push(first + position(schema.columns.len()));
         self.index.run_ends.push(position(self.index.by_section.len()));
     }
 

@@ -5,14 +5,17 @@
 
 use super::finder::RequiredLabels;
 use super::matching::CompiledMatcher;
-use crate::labels::INSTANCE;
+use crate::labels::{INSTANCE, METRIC_NAME};
 use crate::names::SeriesSet;
 use crate::names::name_index::{NameIndex, NameIndexBuilder};
 use crate::write::rest_directory::{DirectorySnapshot, ListedSection, SectionGroup};
 use crate::write::revision::Revision;
 use crate::{Store, StoreError, TimeRange};
+use foldhash::HashSet;
 use hugepage_config::heap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use strobe_wire::sync::lock;
 
 /// The matching series of one group.
 pub(super) struct GroupMatch<'a> {
@@ -79,27 +82,76 @@ impl Store {
             }
 
             let kept_bytes = kept_bytes.get_or_insert_with(|| self.shared.directory.index_bytes());
-            let has_room = *kept_bytes < self.shared.memory.index_bytes;
-            if has_room && wanted.len() * WANTED_ONE_IN >= group.sections.len() {
-                wanted.clone_from(&group.sections);
-            }
-            let index = self.index_of(&mut wanted);
-            if !has_room || wanted.len() < group.sections.len() {
-                search(&SectionGroup::new(wanted), &index)?;
+            let is_worth_keeping = *kept_bytes < self.shared.memory.index_bytes
+                && wanted.len() * WANTED_ONE_IN >= group.sections.len()
+                && !group.is_shrinking.load(Ordering::Relaxed);
+            if is_worth_keeping && let Some(index) = self.kept_index(group, kept_bytes) {
+                search(group, index)?;
                 continue;
             }
 
-            // From here on it is the store's memory, and not this query's.
-            let bytes = index.bytes();
-            *kept_bytes += bytes;
-            heap::add_growth(-bytes.cast_signed());
-            search(group, group.keep_index(index, bytes))?;
+            let metric = matchers.iter().find_map(|matcher| matcher.required_value(METRIC_NAME));
+            let index = self.index_of(&mut wanted, metric);
+            search(&SectionGroup::new(wanted), &index)?;
         }
         Ok(())
     }
 
+    /// Like [`Self::search_groups`], for a caller that wants only metric names. The pods of one program have the same
+    /// ones, so only one of those is read.
+    pub(super) fn search_metrics(
+        &self,
+        groups: &[Arc<SectionGroup>],
+        matchers: &[CompiledMatcher],
+        range: TimeRange,
+        visit: &mut dyn FnMut(GroupMatch<'_>) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        let mut seen = HashSet::default();
+        for group in groups {
+            if let Some(index) = group.index() {
+                matches_in(group, index, matchers, range).map_or(Ok(()), &mut *visit)?;
+                continue;
+            }
+
+            let is_new = |section: &&ListedSection| {
+                range.meets(section.span) && seen.insert(section.metrics_hash)
+            };
+            let mut examples = Vec::from_iter(group.sections.iter().filter(is_new).cloned());
+            let index = self.index_of(&mut examples, None);
+
+            // An example stands for others, so its own times must not rule a metric out.
+            matches_in(&SectionGroup::new(examples), &index, matchers, TimeRange::ALL)
+                .map_or(Ok(()), &mut *visit)?;
+        }
+        Ok(())
+    }
+
+    /// Indexes a whole group, and adds the index's size to `kept_bytes`. Returns `None` if a section is missing.
+    fn kept_index<'g>(
+        &self,
+        group: &'g SectionGroup,
+        kept_bytes: &mut usize,
+    ) -> Option<&'g NameIndex> {
+        let _turn = lock(&group.indexing);
+        if let Some(index) = group.index() {
+            *kept_bytes += index.bytes();
+            return Some(index);
+        }
+        let mut sections = group.sections.clone();
+        let index = self.index_of(&mut sections, None);
+        if sections.len() < group.sections.len() {
+            return None;
+        }
+
+        // From here on it is the store's memory, and not this query's.
+        let bytes = index.bytes();
+        *kept_bytes += bytes;
+        heap::add_growth(-bytes.cast_signed());
+        Some(group.keep_index(index, bytes))
+    }
+
     /// Indexes sections. Those that have expired meanwhile, or whose names cannot be read, are removed.
-    fn index_of(&self, sections: &mut Vec<ListedSection>) -> NameIndex {
+    fn index_of(&self, sections: &mut Vec<ListedSection>, only_metric: Option<&str>) -> NameIndex {
         let mut builder = NameIndexBuilder::default();
         sections.retain(|section| {
             let Some(source) = section.source.upgrade() else { return false };
@@ -110,7 +162,7 @@ impl Store {
                 return false;
             };
             let labels = Arc::clone(&source.read().labels);
-            builder.add_section(&schema, &labels);
+            builder.add_section(&schema, &labels, only_metric);
             true
         });
         builder.finish()

@@ -84,7 +84,10 @@ impl Store {
         places.sources.extend(self.peer_sources());
 
         let mut texts = LabelTexts::new(self, question, range);
-        self.search_groups(&places.groups, &compiled, range, &mut |group| texts.add_group(&group))?;
+        let is_about_metrics = question.values_of.as_deref() == Some(METRIC_NAME)
+            && compiled.iter().all(|matcher| matcher.name == METRIC_NAME);
+        let search = if is_about_metrics { Self::search_metrics } else { Self::search_groups };
+        search(self, &places.groups, &compiled, range, &mut |group| texts.add_group(&group))?;
         texts.search(&compiled, &places.sources, places.taken_at, &mut |_| {})?;
 
         let mut found: Vec<String> = texts.found.into_iter().collect();

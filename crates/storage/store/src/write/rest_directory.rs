@@ -15,7 +15,7 @@ use crate::TimeRange;
 use crate::names::MetricFilter;
 use crate::names::name_index::NameIndex;
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 use strobe_wire::sync::lock;
 
@@ -48,6 +48,10 @@ pub(crate) struct SectionGroup {
     index: OnceLock<(NameIndex, usize)>,
     /// Counts [`RestDirectory::drop_idle_indexes`] since the index was used. Relaxed: it is only a count.
     idle_minutes: AtomicU32,
+    /// Whether a section has left within this minute, as most do after a restart. Relaxed: it guards no other data.
+    pub(crate) is_shrinking: AtomicBool,
+    /// Held while the index is made, so that the panels of a dashboard make it once.
+    pub(crate) indexing: Mutex<()>,
 }
 
 #[derive(Clone, Debug)]
@@ -56,6 +60,8 @@ pub(crate) struct ListedSection {
     pub(crate) schema: u64,
     pub(crate) span: TimeRange,
     pub(crate) metrics: MetricFilter,
+    /// See [`crate::names::SectionSchema::metrics_hash`].
+    pub(crate) metrics_hash: u64,
 }
 
 /// Where the series of a time range are, at one moment.
@@ -94,8 +100,11 @@ impl RestDirectory {
             if self.index_bytes() >= bytes_max { CROWDED_MINUTES_MAX } else { IDLE_MINUTES_MAX };
         let mut state = lock(&self.0);
         state.awake.retain(|_, source| source.strong_count() > 0);
-        for group in state.groups.values_mut().filter(|group| group.index.get().is_some()) {
-            if group.idle_minutes.fetch_add(1, Ordering::Relaxed) >= minutes_max {
+        for group in state.groups.values_mut() {
+            group.is_shrinking.store(false, Ordering::Relaxed);
+            if group.index.get().is_some()
+                && group.idle_minutes.fetch_add(1, Ordering::Relaxed) >= minutes_max
+            {
                 without_index(group);
             }
         }
@@ -130,6 +139,7 @@ impl RestDirectory {
         let Some(group) = state.groups.get_mut(&id).map(without_index) else { return };
         if let Ok(at) = group.find(source, schema) {
             group.sections.remove(at);
+            *group.is_shrinking.get_mut() = true;
             group.sections.shrink_to(2 * group.sections.len().next_power_of_two());
         }
         if group.sections.is_empty() {
@@ -155,7 +165,14 @@ impl SectionGroup {
     pub(crate) fn new(sections: Vec<ListedSection>) -> Self {
         let span =
             sections.iter().map(|section| section.span).fold(TimeRange::EMPTY, TimeRange::joined);
-        Self { sections, span, index: OnceLock::new(), idle_minutes: AtomicU32::new(0) }
+        Self {
+            sections,
+            span,
+            index: OnceLock::new(),
+            idle_minutes: AtomicU32::new(0),
+            is_shrinking: AtomicBool::new(false),
+            indexing: Mutex::default(),
+        }
     }
 
     pub(crate) fn index(&self) -> Option<&NameIndex> {
@@ -163,7 +180,7 @@ impl SectionGroup {
         self.index.get().map(|(index, _)| index)
     }
 
-    /// Keeps an index of all its sections, unless another query has been quicker.
+    /// Keeps an index of all its sections.
     pub(crate) fn keep_index(&self, index: NameIndex, bytes: usize) -> &NameIndex {
         &self.index.get_or_init(|| (index, bytes)).0
     }

@@ -129,8 +129,9 @@ impl Deref for RestingSections {
 
 impl DirectoryLink {
     fn list(&self, schema: u64, section: &mut RestingSection) {
-        let RestingSection { span, metrics, group, .. } = *section;
-        let listed = ListedSection { source: self.source.clone(), schema, span, metrics };
+        let RestingSection { span, metrics, metrics_hash, group, .. } = *section;
+        let listed =
+            ListedSection { source: self.source.clone(), schema, span, metrics, metrics_hash };
         section.group = Some(self.directory.list(listed, group));
     }
 }
