@@ -213,45 +213,17 @@ impl RunningFold {
     fn add_to_values(&mut self, member: StepSlice<'_>) {
         let results = self.columns[0].cover(member.steps(), ABSENT);
         let member = member.stored;
-        match self.aggregation {
-            Aggregation::Sum => {
-                accumulate(
-                    results,
-                    member,
-                    |sum, value| {
-                        if is_absent(sum) { value } else { sum + value }
-                    },
-                )
-            }
-            Aggregation::Count => {
-                accumulate(
-                    results,
-                    member,
-                    |count, _| {
-                        if is_absent(count) { 1.0 } else { count + 1.0 }
-                    },
-                )
-            }
+        let sum = |sum: f64, value| if is_absent(sum) { value } else { sum + value };
+        let count = |count: f64, _| if is_absent(count) { 1.0 } else { count + 1.0 };
 
-            // Any number replaces a NaN, as in Prometheus. `ABSENT` is a NaN, so this takes the first value too.
-            Aggregation::Min => {
-                accumulate(
-                    results,
-                    member,
-                    |min, value| {
-                        if value < min || min.is_nan() { value } else { min }
-                    },
-                )
-            }
-            Aggregation::Max => {
-                accumulate(
-                    results,
-                    member,
-                    |max, value| {
-                        if max < value || max.is_nan() { value } else { max }
-                    },
-                )
-            }
+        // Any number replaces a NaN, as in Prometheus. `ABSENT` is a NaN, so this takes the first value too.
+        let min = |min: f64, value| if value < min || min.is_nan() { value } else { min };
+        let max = |max: f64, value| if max < value || max.is_nan() { value } else { max };
+        match self.aggregation {
+            Aggregation::Sum => accumulate(results, member, sum),
+            Aggregation::Count => accumulate(results, member, count),
+            Aggregation::Min => accumulate(results, member, min),
+            Aggregation::Max => accumulate(results, member, max),
             _ => accumulate(results, member, |_, _| 1.0),
         }
     }

@@ -227,10 +227,22 @@ fn reduce_rows(
         StepValues { first_step: steps.start, stored: Vec::with_capacity(steps.len()) };
     meter.spend(timeline.rows.len() + steps.len())?;
 
+    let mut constant_until_ms = None;
     for step in steps {
+        // A subquery may take 60 steps in a row of `up` that never changes.
+        if Some(leaf.timing.reference_ms(step)) <= constant_until_ms
+            && let Some(&value) = values.stored.last()
+        {
+            values.stored.push(value);
+            continue;
+        }
+
         let newest = || timeline.newest(&leaf.empty_window(step));
         let value = match &leaf.reducer {
-            StepReducer::Newest => newest().map(|slice| slice.row.held_value(slice.last)),
+            StepReducer::Newest => newest().map(|slice| {
+                constant_until_ms = slice.row.constant_until_ms();
+                slice.row.held_value(slice.last)
+            }),
             StepReducer::NewestTime => newest().map(|slice| {
                 seconds(slice.row.time_of(slice.last).min(leaf.timing.reference_ms(step)))
             }),

@@ -127,7 +127,7 @@ impl Ord for SeriesLabels {
             start += 1 + usize::from(length);
         }
 
-        let [mut left, mut right] = [self, other].map(|labels| &labels.packed[start..]);
+        let [mut left, mut right] = [self, other].map(|labels| labels.packed.split_at(start).1);
         while !left.is_empty() && !right.is_empty() {
             let order = take_text(&mut left).cmp(take_text(&mut right));
             if order.is_ne() {

@@ -39,44 +39,46 @@ impl SeriesWindows<'_> {
         let resets = if is_counter { find_resets(values, read) } else { Vec::new() };
         let steps = self.stretches();
 
-        // A gauge that is taken for a counter falls all the time, and then every window is read in full.
-        let mut out = Vec::with_capacity(steps.len());
+        let mut out = vec![ABSENT; steps.len()];
         let mut resets = &resets[..];
-        for steps in steps.chunks(STEPS_PER_CHARGE) {
-            let mut work = 0;
-            out.extend(steps.iter().map(|step| {
-                let StepStretch { first, last, ref stretch, rate_factor, safe_ratio } = *step;
-                if first == last {
-                    return ABSENT;
-                }
-                let first_value = values[first];
-                let mut change = values[last] - first_value;
-                if !is_counter {
-                    return change * stretch.factor;
-                }
+        let mut next_reset = resets.first().copied().unwrap_or(usize::MAX);
+        let is_rate = function == ChangeFunction::Rate;
 
-                // A counter's change is never -0. The resets are added one by one, as Prometheus adds them.
-                change += 0.0;
-                while let [before, later @ ..] = resets
-                    && *before < first
-                {
-                    resets = later;
-                }
-                for &before in resets.iter().take_while(|&&before| before < last) {
+        for (step, out) in steps.iter().zip(&mut out) {
+            let StepStretch { first, last, ref stretch, rate_factor, safe_ratio } = *step;
+            if first == last {
+                continue;
+            }
+            let first_value = values[first];
+            let mut change = values[last] - first_value;
+            if !is_counter {
+                *out = change * stretch.factor;
+                continue;
+            }
+
+            // A counter's change is never -0. The resets are added one by one, as Prometheus adds them.
+            change += 0.0;
+            if next_reset < last {
+                resets = &resets[resets.iter().take_while(|before| **before < first).count()..];
+                next_reset = resets.first().copied().unwrap_or(usize::MAX);
+                let mut work = 0;
+                for &before in resets.iter().take_while(|before| **before < last) {
                     change += values[before];
                     work += 1;
                 }
 
-                let is_rate = function == ChangeFunction::Rate;
-                if first_value > change * safe_ratio || change == 0.0 {
-                    return change * if is_rate { rate_factor } else { stretch.factor };
+                // A gauge that is taken for a counter falls all the time, and then every window is read in full.
+                if work > FREE_RESETS_MAX {
+                    meter.spend(work)?;
                 }
+            }
+
+            *out = if first_value > change * safe_ratio || change == 0.0 {
+                change * if is_rate { rate_factor } else { stretch.factor }
+            } else {
                 let factor = stretch.counter_factor(first_value, change, timing.version);
                 change * if is_rate { factor / range_seconds(range_ms) } else { factor }
-            }));
-            if work > 0 {
-                meter.spend(work)?;
-            }
+            };
         }
         Ok(out)
     }
@@ -155,7 +157,8 @@ fn find_resets(values: &[f64], start: usize) -> Vec<usize> {
 
 /// Summaries cost about as much as reading each sample so many times.
 const OVERLAP_MIN: usize = 3;
-const STEPS_PER_CHARGE: usize = 256;
+/// So many resets in a window cost about as much as the step, which has been charged.
+const FREE_RESETS_MAX: usize = 16;
 
 #[cfg(test)]
 mod tests {

@@ -101,6 +101,12 @@ impl EstimatedRow {
         if sample < self.switch_sample() { self.opening() } else { self.last }
     }
 
+    /// Returns up to when an instant selector finds the same value, if the row has only one.
+    pub(crate) fn constant_until_ms(&self) -> Option<i64> {
+        let is_constant = self.max <= self.min && !differ(self.last, self.max);
+        is_constant.then(|| self.grid.end_ms.min(self.visible_until_ms.unwrap_or(i64::MAX)))
+    }
+
     /// Returns the value on a straight line through the row, for functions that measure a gauge's movement.
     pub(super) fn line_value(&self, sample: i64) -> f64 {
         let first = self.line_start();

@@ -45,9 +45,7 @@ fn step_by_step(engine: &QueryEngine, query: &str) -> Vec<RawSeries> {
 fn a_range_query_equals_its_steps_however_the_series_arrived() {
     let stores = [Arrival::Unsealed, Arrival::Live, Arrival::Backfilled, Arrival::Restarted]
         .map(|arrival| PodStore::new("churn-steps", arrival));
-    let engines = stores
-        .each_ref()
-        .map(|pods| QueryEngine::new(pods.store.clone()).with_version(PromQlVersion::V3));
+    let engines = stores.each_ref().map(|pods| pods.engine().with_version(PromQlVersion::V3));
 
     for query in LARGE_ANSWERS.iter().chain(&SMALL_ANSWERS) {
         let wanted = step_by_step(&engines[0], query);
@@ -62,7 +60,7 @@ fn a_range_query_equals_its_steps_however_the_series_arrived() {
 #[test]
 fn only_the_answer_has_to_fit_the_limit_on_values() {
     let pods = PodStore::new("churn-runs", Arrival::Live);
-    let engine = QueryEngine::new(pods.store.clone());
+    let engine = pods.engine();
     let tight = QueryLimits { values_max: 700, ..QueryLimits::usual() };
 
     for query in SMALL_ANSWERS {
@@ -76,7 +74,7 @@ fn only_the_answer_has_to_fit_the_limit_on_values() {
 #[test]
 fn a_series_takes_memory_only_for_the_steps_of_its_life() {
     let pods = PodStore::new("churn-memory", Arrival::Backfilled);
-    let engine = QueryEngine::new(pods.store.clone());
+    let engine = pods.engine();
     let query = r#"count(cpu{pod=~"p[2-9]."} > 0)"#;
     engine.for_query().range(query, RANGE, 4000, &QueryLimits::usual(), Deadline::never()).unwrap();
 
@@ -87,7 +85,7 @@ fn a_series_takes_memory_only_for_the_steps_of_its_life() {
 #[test]
 fn short_runs_of_a_long_query_may_read_rollups() {
     let pods = PodStore::new("churn-coarse", Arrival::Live);
-    let engine = QueryEngine::new(pods.store.clone()).for_query();
+    let engine = pods.engine().for_query();
     let limits = QueryLimits { values_max: 700, samples_max: 5000, ..QueryLimits::usual() };
     let range = TimeRange { start_ms: T0 - 180 * MINUTE, ..RANGE };
     engine.range("count(cpu > 0)", range, STEP_MS, &limits, Deadline::never()).unwrap();
@@ -97,7 +95,7 @@ fn short_runs_of_a_long_query_may_read_rollups() {
 #[test]
 fn the_gap_between_merged_series_counts_against_the_limit() {
     let pods = PodStore::new("churn-gaps", Arrival::Backfilled);
-    let engine = QueryEngine::new(pods.store.clone());
+    let engine = pods.engine();
     let query = r#"count(cpu{pod=~"p[2-9]."} or cpu{pod=~"p[2-9]."} offset 5h)"#;
     let limits = QueryLimits { values_max: 50_000, ..QueryLimits::usual() };
     engine.for_query().range(query, RANGE, 4000, &limits, Deadline::never()).unwrap();
@@ -111,7 +109,7 @@ fn a_fixed_window_is_computed_once() {
     // The clock is read once for each 65,536 units of work, and every step would take about 10,000.
     let readings = AtomicU64::new(0);
     let clock = || ClockReading::Elapsed(readings.fetch_add(1, Ordering::Relaxed));
-    let engine = QueryEngine::new(pods.store.clone()).for_query();
+    let engine = pods.engine().for_query();
     engine
         .range(
             "sum(deriv(cpu[10h] @ end()))",
@@ -126,7 +124,7 @@ fn a_fixed_window_is_computed_once() {
 #[test]
 fn lowered_limits_apply_to_cached_results() {
     let pods = PodStore::new("churn-cache", Arrival::Live);
-    let uncached = QueryEngine::new(pods.store.clone());
+    let uncached = pods.engine();
     let engine = uncached.clone().with_result_cache(true);
     let usual = QueryLimits::usual();
 

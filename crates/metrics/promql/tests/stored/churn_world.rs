@@ -2,6 +2,7 @@
 
 use super::fixtures::{Place, T0, settle};
 use super::*;
+use strobe_promql::QueryEngine;
 use strobe_wire::schema::STALE;
 
 pub(super) const MINUTE: i64 = 60_000;
@@ -51,6 +52,10 @@ impl PodStore {
             (store, writer, _) = place.open();
         }
         Self { store, writer, series, _place: place }
+    }
+
+    pub(super) fn engine(&self) -> QueryEngine {
+        QueryEngine::new(self.store.clone())
     }
 }
 

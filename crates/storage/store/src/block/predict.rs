@@ -121,9 +121,18 @@ impl Predictor {
         }
 
         let mut state = self.state();
-        for _ in 1..count {
+        let warm_up_count = count.min(1 + usize::from(state.shift_max));
+        for _ in 1..warm_up_count {
             let sample = state.predict().wrapping_add(unzigzag(residual()?));
             state.update(sample);
+            each(sample);
+        }
+
+        // Queries spend more time in this loop than anywhere else. The weight of a sample no longer changes.
+        for _ in warm_up_count..count {
+            let sample = state.predict().wrapping_add(unzigzag(residual()?));
+            state.update_mean(sample);
+            state.last = sample & state.last_mask;
             each(sample);
         }
         Ok(())
@@ -147,10 +156,15 @@ impl PredictorState {
     }
 
     #[inline]
+    fn update_mean(&mut self, sample: i64) {
+        let step = sample.wrapping_sub(self.last).wrapping_shl(POINT);
+        self.mean = self.mean.wrapping_add(step.wrapping_sub(self.mean) >> self.shift);
+    }
+
+    #[inline]
     fn update(&mut self, sample: i64) {
         if self.shift_max != NEVER {
-            let step = sample.wrapping_sub(self.last).wrapping_shl(POINT);
-            self.mean = self.mean.wrapping_add(step.wrapping_sub(self.mean) >> self.shift);
+            self.update_mean(sample);
 
             // The mean starts at zero, so the first samples weigh more to bring it up quickly.
             self.shift = self.shift_max.min(self.shift + 1);

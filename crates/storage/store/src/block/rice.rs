@@ -99,7 +99,8 @@ impl<'a> RiceReader<'a> {
     }
 
     /// It is rare, but a call would keep the reader's state out of registers.
-    #[inline]
+    #[expect(clippy::inline_always, reason = "see `wide.rs`")]
+    #[inline(always)]
     fn take_escaped(&mut self) -> u64 {
         self.at += ONES_MAX as usize;
         let [length, ..] = self.peek().to_le_bytes();
@@ -118,9 +119,11 @@ impl<'a> RiceReader<'a> {
     /// Returns at least the next 57 bits, padded with zeros past the end.
     #[inline]
     fn peek(&self) -> u64 {
-        let rest = self.bytes.get(self.at / 8..).unwrap_or(&[]);
-        let window =
-            rest.first_chunk().map_or_else(|| last_word(rest), |eight| u64::from_le_bytes(*eight));
+        let start = self.at / 8;
+        let window = match self.bytes.get(start..start + 8).and_then(<[u8]>::first_chunk) {
+            Some(eight) => u64::from_le_bytes(*eight),
+            None => last_word(self.bytes.get(start..).unwrap_or(&[])),
+        };
         window >> (self.at % 8)
     }
 }

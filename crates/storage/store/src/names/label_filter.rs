@@ -54,7 +54,7 @@ fn word_index(hash: u64) -> usize {
 }
 
 /// All are in one word, so a lookup misses the cache once.
-fn bits(hash: u64) -> u64 {
+pub(super) fn bits(hash: u64) -> u64 {
     [0, 6, 12, 18].iter().fold(0, |bits, shift| bits | 1 << (hash >> shift & 63))
 }
 

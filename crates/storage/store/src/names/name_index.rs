@@ -10,6 +10,7 @@
 //!
 //! The runs are kept in two orders: by label, to match, and by section, to give the names of what has matched.
 
+use super::label_filter::bits;
 use super::{InternedLabel, SeriesKey, SeriesSet, label_hash};
 use crate::CompiledMatcher;
 use crate::labels::METRIC_NAME;
@@ -22,6 +23,9 @@ use strobe_wire::schema::{Labels, Schema};
 pub(crate) struct NameIndex {
     /// Sorted. A label's position is its number.
     labels: Vec<Arc<InternedLabel>>,
+    /// Their values once more, side by side, since a list of values reads them all.
+    values: String,
+    value_ends: Vec<u32>,
     /// Each name, with the numbers of its labels.
     names: Vec<(String, Range<usize>)>,
     /// Where each label's runs end in `by_label`.
@@ -33,6 +37,10 @@ pub(crate) struct NameIndex {
     run_ends: Vec<u32>,
     /// Where each section's series end.
     series_ends: Vec<u32>,
+    /// A Bloom filter of the labels. Most indexes lack the very pod or metric that is asked for.
+    filter: Vec<u64>,
+    /// Two indexes share it only if they have the same metrics and label names.
+    pub(crate) outline_hash: u64,
 }
 
 /// Collects sections. Until [`Self::finish`], labels are numbered as they appear.
@@ -67,16 +75,13 @@ impl NameIndex {
         self.series_ends.partition_point(|end| *end as usize <= series)
     }
 
+    /// Takes a [`label_hash`].
+    pub(crate) fn may_have(&self, hash: u64) -> bool {
+        self.filter[filter_word(hash, self.filter.len())] & bits(hash) == bits(hash)
+    }
+
     /// Returns the series that satisfy all matchers, unless there are none.
     pub(crate) fn matching(&self, matchers: &[CompiledMatcher]) -> Option<SeriesSet> {
-        // Most indexes lack the very pod or metric that is asked for, which a search shows.
-        let is_missing = |matcher: &CompiledMatcher| {
-            matcher.required_value(&matcher.name).is_some() && self.candidates(matcher).is_empty()
-        };
-        if matchers.iter().any(is_missing) {
-            return None;
-        }
-
         let count = self.series_count();
         let mut matching = SeriesSet::of_runs(count, std::iter::once(0..count));
         for matcher in matchers {
@@ -90,9 +95,9 @@ impl NameIndex {
                 exceptions.flat_map(|label| self.runs_of(label..label + 1)),
             );
             if takes_absent {
-                matching.subtract(&exceptions)
+                matching.subtract(&exceptions);
             } else {
-                matching.intersect(&exceptions)
+                matching.intersect(&exceptions);
             }
             if matching.is_empty() {
                 return None;
@@ -112,7 +117,9 @@ impl NameIndex {
     }
 
     pub(crate) fn value(&self, label: usize) -> &str {
-        &self.labels[label].pair.1
+        self.values
+            .get(between(&self.value_ends, label..label + 1))
+            .expect("the ends are those of whole values")
     }
 
     /// Returns the series that have one of these labels.
@@ -155,8 +162,10 @@ impl NameIndex {
 
     /// Estimates its memory.
     pub(crate) fn bytes(&self) -> usize {
-        let labels =
-            self.labels.iter().map(|label| LABEL_BYTES + label.pair.0.len() + label.pair.1.len());
+        let labels = self
+            .labels
+            .iter()
+            .map(|label| LABEL_BYTES + label.pair.0.len() + 2 * label.pair.1.len());
         labels.sum::<usize>() + size_of_val(&self.by_label[..]) + size_of_val(&self.by_section[..])
     }
 
@@ -213,6 +222,8 @@ impl NameIndexBuilder {
                 Some((_, labels)) => labels.end += 1,
                 None => index.names.push((label.pair.0.clone(), number..number + 1)),
             }
+            index.values.push_str(&label.pair.1);
+            index.value_ends.push(position(index.values.len()));
             index.labels.push(label);
         }
         for runs in [&mut index.by_label, &mut index.by_section] {
@@ -231,6 +242,16 @@ impl NameIndexBuilder {
             let runs = &mut index.by_section[between(&index.run_ends, section..section + 1)];
             runs.sort_unstable_by_key(|run| (!metrics.contains(&(run.label as usize)), run.label));
         }
+
+        let word_count = 1 + index.labels.len() / LABELS_PER_WORD;
+        index.filter = vec![0; word_count];
+        for label in &index.labels {
+            index.filter[filter_word(label.hash, word_count)] |= bits(label.hash);
+        }
+        let names = index.names.iter().map(|(name, _)| label_hash(name, ""));
+        index.outline_hash = names
+            .chain(index.labels[metrics].iter().map(|label| label.hash))
+            .fold(0, u64::wrapping_add);
         index
     }
 
@@ -283,9 +304,15 @@ fn between(ends: &[u32], items: Range<usize>) -> Range<usize> {
     start_of(items.start)..start_of(items.end)
 }
 
+fn filter_word(hash: u64, word_count: usize) -> usize {
+    (hash >> 32) as usize % word_count
+}
+
 fn position(count: usize) -> u32 {
     u32::try_from(count).expect("the sections, columns and labels of an index are bounded")
 }
 
 /// A label without its texts, with glibc's overhead.
 const LABEL_BYTES: usize = 140;
+/// Under 1 % of the lookups for another label pass.
+const LABELS_PER_WORD: usize = 4;

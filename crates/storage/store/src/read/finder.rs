@@ -15,7 +15,7 @@ use super::matching::CompiledMatcher;
 use crate::block::GROUP_COLUMNS;
 use crate::labels::METRIC_NAME;
 use crate::labels::is_source_identity;
-use crate::names::{MetricFilter, NameRef, SectionSchema, label_hash};
+use crate::names::{MetricFilter, NameRef, SectionSchema, SeriesKey, label_hash};
 use crate::segment::schema_catalog::SchemaCatalog;
 use crate::write::head::{SeriesSource, SourceState};
 use crate::write::revision::Revision;
@@ -53,7 +53,7 @@ pub(crate) struct SeriesFinder<'a> {
 /// The labels that every match has.
 #[derive(Debug)]
 pub(super) struct RequiredLabels {
-    hashes: Vec<u64>,
+    pub(super) hashes: Vec<u64>,
     pub(super) metric: MetricFilter,
 }
 
@@ -250,7 +250,7 @@ impl<'a> SeriesFinder<'a> {
         let holds = |name: NameRef<'_>| {
             rest.iter().all(|matcher| matcher.matches_series(name, &source_labels))
         };
-        let mut homeless = match &mut self.seen_metrics {
+        let homeless = match &mut self.seen_metrics {
             _ if is_refused => Vec::new(),
             Some(seen) => state
                 .remote
@@ -266,15 +266,7 @@ impl<'a> SeriesFinder<'a> {
         drop(state);
 
         if !homeless.is_empty() {
-            // Staged series have no schema yet. A temporary one lets them be treated like a section.
-            let columns = (0..homeless.len()).collect();
-            homeless.sort_unstable_by(|a, b| a.view().cmp(&b.view()));
-            let schema = SectionSchema::of_keys("", homeless.into());
-            let found = MatchingColumns { schema, is_trimmed: false, columns };
-            visit(
-                &source_labels,
-                SectionMatch { id: None, span: TimeRange::ALL, found, is_shared: false },
-            )?;
+            visit(&source_labels, SectionMatch::of_staged(homeless))?;
         }
 
         for CandidateSection { id, span, schema, has_guests } in candidates {
@@ -401,6 +393,18 @@ impl MatchingColumns {
 }
 
 impl SectionMatch {
+    /// Staged series have no schema yet. A temporary one lets them be treated like a section.
+    fn of_staged(mut keys: Vec<SeriesKey>) -> Self {
+        let columns = (0..keys.len()).collect();
+        keys.sort_unstable_by(|a, b| a.view().cmp(&b.view()));
+        let found = MatchingColumns {
+            schema: SectionSchema::of_keys("", keys.into()),
+            is_trimmed: false,
+            columns,
+        };
+        Self { id: None, span: TimeRange::ALL, found, is_shared: false }
+    }
+
     /// Each column with its number.
     pub(crate) fn columns(&self) -> impl Iterator<Item = (usize, NameRef<'_>)> {
         let MatchingColumns { schema, is_trimmed, columns } = &self.found;

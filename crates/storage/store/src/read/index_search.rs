@@ -73,7 +73,9 @@ impl Store {
 
         for group in groups {
             if let Some(index) = group.index() {
-                search(group, index)?;
+                if required.hashes.iter().all(|hash| index.may_have(*hash)) {
+                    search(group, index)?;
+                }
                 continue;
             }
             let mut wanted = Vec::from_iter(group.sections.iter().filter(may_match).cloned());

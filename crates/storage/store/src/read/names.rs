@@ -14,6 +14,7 @@ use crate::write::head::SeriesSource;
 use crate::write::revision::Revision;
 use crate::{LabelMatcher, ScanLimits, Store, StoreError, TimeRange};
 use foldhash::{HashSet, HashSetExt};
+use indexmap::IndexSet;
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 use std::sync::Arc;
@@ -34,7 +35,8 @@ struct LabelTexts<'a> {
     store: &'a Store,
     range: TimeRange,
     presence: PresenceCheck<'a>,
-    found: HashSet<String>,
+    /// Each index adds its texts in order, which a stable sort makes use of.
+    found: IndexSet<String, foldhash::fast::RandomState>,
     bytes: usize,
     /// The schemas whose own texts have all been found.
     visited: HashSet<u64>,
@@ -83,6 +85,17 @@ impl Store {
         let mut places = self.places_for(&compiled, range);
         places.sources.extend(self.peer_sources());
 
+        // Nearly all groups have the same metrics and label names.
+        if matchers.is_empty()
+            && question.values_of.as_deref().is_none_or(|name| name == METRIC_NAME)
+        {
+            let mut seen = HashSet::new();
+            places.groups.retain(|group| {
+                !range.covers(group.span)
+                    || group.index().is_none_or(|index| seen.insert(index.outline_hash))
+            });
+        }
+
         let mut texts = LabelTexts::new(self, question, range);
         let is_about_metrics = question.values_of.as_deref() == Some(METRIC_NAME)
             && compiled.iter().all(|matcher| matcher.name == METRIC_NAME);
@@ -91,7 +104,7 @@ impl Store {
         texts.search(&compiled, &places.sources, places.taken_at, &mut |_| {})?;
 
         let mut found: Vec<String> = texts.found.into_iter().collect();
-        found.sort_unstable();
+        found.sort();
         Ok(found)
     }
 
@@ -180,7 +193,7 @@ impl<'a> LabelTexts<'a> {
             store,
             range,
             presence,
-            found: HashSet::new(),
+            found: IndexSet::default(),
             bytes: 0,
             visited: HashSet::new(),
         }
@@ -209,7 +222,7 @@ impl<'a> LabelTexts<'a> {
             }
             finder.visit(source, &mut |source_labels, section| {
                 let mut show = |column| {
-                    show(ExampleSeries { source, source_labels, section: &section, column })
+                    show(ExampleSeries { source, source_labels, section: &section, column });
                 };
                 self.add_own_labels(source, &section, skips_metrics, &mut show)?;
                 self.add_source_labels(source, source_labels, &section, &mut show)

@@ -203,6 +203,9 @@ impl RollupMerge {
     /// Adds one store's finer rows to its whole rows of the same time. They come from another section, so
     /// they are not duplicates.
     pub(crate) fn fold(&mut self) {
+        if self.steps.is_empty() {
+            return;
+        }
         self.steps
             .get_mut(&1)
             .into_iter()

@@ -8,9 +8,9 @@ use super::block_cache::{BlockLocation, CacheAdmission, GroupKey};
 use super::finder::SeriesLocation;
 use super::late_scan::LateScan;
 use super::rollup_merge::{RollupColumn, RollupMerge};
-use super::scan::LazyBlock;
+use super::scan::{LazyBlock, has_left_head};
 use super::scan_buffers::ScanBuffers;
-use super::segment_view::SegmentSlice;
+use super::segment_view::{SegmentSlice, SegmentView};
 use super::selected_part::SelectedPart;
 use crate::block::{Block, BlockData, GROUP_COLUMNS};
 use crate::compact::bucket::{ROLLUP_FIELDS, RollupBucket, encode_plain_tag, encode_step};
@@ -68,6 +68,7 @@ struct LevelScan<'a> {
     location: &'a SeriesLocation,
     level: RollupLevel,
     bounds: TimeRange,
+    view: &'a SegmentView,
     /// When the series has samples.
     span: TimeRange,
     admission: CacheAdmission,
@@ -199,7 +200,12 @@ impl Store {
         let local = if self.is_handed_over() { TimeRange::EMPTY } else { range };
         let mut from_ms = local.start_ms;
         let coarse = step_ms == i64::from(HOURS.step_ms);
+
+        // The head is looked at first, so rows that are sealed in between are in this view.
+        let is_stored = !self.has_redis() && has_left_head(part, std::slice::from_ref(location));
         let span = stored_span(&part.source, location);
+        let view = &*self.segment_view();
+
         for level in [HOURS, MINUTES] {
             if level == HOURS && !coarse {
                 continue;
@@ -223,10 +229,20 @@ impl Store {
                 location,
                 level,
                 bounds: TimeRange::new(from_ms, to_ms),
+                view,
                 span,
                 admission: buffers.admission,
             };
             self.add_level_rows(scan, &mut own, &mut others)?;
+
+            // Nearly all series that have ended are whole in the first level.
+            if is_stored
+                && from_ms == local.start_ms
+                && span.end_ms <= to_ms
+                && !view.has_late_rows(level, span)
+            {
+                return Ok(join_stores(own, others));
+            }
             if level == HOURS {
                 self.add_late_minutes(LateScan { part, location, bounds: scan.bounds }, &mut own);
             }
@@ -249,11 +265,7 @@ impl Store {
             }
         }
 
-        own.fold();
-        for mut other in others {
-            other.fold();
-            own.join(other);
-        }
+        let mut own = join_stores(own, others);
         self.join_foreign_rows(part, location, range, &mut own)?;
         Ok(own)
     }
@@ -271,9 +283,8 @@ impl Store {
         let mut adopted: BTreeMap<u64, (MergedWindows, RollupMerge)> = BTreeMap::new();
 
         // If late rows had a window rolled up again, only the newest file counts.
-        let view = self.segment_view();
         let rows = bounds.clipped(scan.span.padded(level.step_ms.into()));
-        let mut overlapping = Vec::from_iter(view.overlapping(level.step_ms, rows));
+        let mut overlapping = Vec::from_iter(scan.view.overlapping(level.step_ms, rows));
         overlapping.sort_by_key(|segment| std::cmp::Reverse(segment.number));
 
         let mut is_prefetched = false;
@@ -457,6 +468,15 @@ impl RollupSeries {
         }
         rolled
     }
+}
+
+fn join_stores(mut own: RollupMerge, others: Vec<RollupMerge>) -> RollupMerge {
+    own.fold();
+    for mut other in others {
+        other.fold();
+        own.join(other);
+    }
+    own
 }
 
 /// Rolls up the samples of whole steps, and keeps the others individually.

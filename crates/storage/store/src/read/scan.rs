@@ -373,7 +373,7 @@ pub(crate) fn by_schema(locations: &[SeriesLocation]) -> BTreeMap<u64, Vec<Wante
 }
 
 /// Returns whether all samples of these series are in the stored blocks of the sections that they were found in.
-fn has_left_head(part: &SelectedPart, locations: &[SeriesLocation]) -> bool {
+pub(super) fn has_left_head(part: &SelectedPart, locations: &[SeriesLocation]) -> bool {
     let state = part.source.read();
     let has_left = |location: &SeriesLocation| {
         location.sections.iter().all(|(id, _)| !state.sections.contains_key(id))

@@ -2,7 +2,7 @@
 
 use crate::TimeRange;
 use crate::compact::horizon::ResolutionFloors;
-use crate::compact::level::{HOURS, MINUTES, STEPS_MS};
+use crate::compact::level::{HOURS, MINUTES, RollupLevel, STEPS_MS};
 use crate::segment::Segment;
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -106,6 +106,13 @@ impl SegmentView {
             Reverse(segment.number * u64::from(segment.step_ms.min(1)))
         });
         slices
+    }
+
+    /// Returns whether some stored samples of this time may be in no rollup of `level` yet.
+    pub(super) fn has_late_rows(&self, level: RollupLevel, span: TimeRange) -> bool {
+        self.overlapping(0, span).any(|segment| self.raw_through < segment.number)
+            || level == HOURS
+                && self.unseen_minutes.iter().any(|late| late.padded(MINUTES.window_ms).meets(span))
     }
 
     fn level(&self, step_ms: u32) -> &[SegmentTimes] {
