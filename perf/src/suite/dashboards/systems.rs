@@ -89,11 +89,12 @@ impl QueriedSystem {
     /// Waits until it has stopped compacting what it was sent.
     pub(in crate::suite) fn await_rest(&self) -> io::Result<()> {
         let pids = self.pids();
-        wait_until("a system is at rest", || {
+        let is_at_rest = (0..REST_LOOKS_MAX).any(|_| {
             let before_ms = cpu_ms(&pids).unwrap_or(0.0);
             pause(REST_SPAN);
             cpu_ms(&pids).unwrap_or(0.0) - before_ms < REST_CPU_MS_MAX * pids.len() as f64
-        })
+        });
+        is_at_rest.then_some(()).ok_or_else(|| Error::other("a system does not stop compacting"))
     }
 
     pub(in crate::suite) fn get(&self, path: &str) -> io::Result<Vec<u8>> {
@@ -145,6 +146,8 @@ pub(in crate::suite) fn peer_versions() -> io::Result<[String; 2]> {
 const PROMETHEUS: &str = "prometheus";
 const WRITE_ATTEMPTS_MAX: usize = 100;
 const REST_SPAN: Duration = Duration::from_secs(3);
+/// 15 minutes. Prometheus takes several to compact months of samples.
+const REST_LOOKS_MAX: usize = 300;
 /// For each process.
 const REST_CPU_MS_MAX: f64 = 150.0;
 const AFTERMATH: Duration = Duration::from_millis(10);
