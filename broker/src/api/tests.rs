@@ -489,7 +489,7 @@ fn limits_are_named() {
     check(&QueryLimits { steps_max: 9, ..usual }, "up", "maximum resolution of 9 points");
     check(&QueryLimits { series_max: 1, ..usual }, "up", "broker.query_series is 1");
     check(&QueryLimits { samples_max: 1, ..usual }, "up", "broker.query_samples is 1");
-    check(&QueryLimits { values_max: 21, ..usual }, "up", "the limit per expression is 21");
+    check(&QueryLimits { values_max: 3, ..usual }, "up", "the limit per expression is 3");
     let count = "count_values(%22v%22,vector(time()))";
     check(&QueryLimits { values_max: 10, ..usual }, count, "the limit per expression is 10");
     check(&QueryLimits { output_bytes_max: 100, ..usual }, "up", "broker.query_answer is 100");

@@ -67,7 +67,7 @@ pub(crate) struct StoreState {
     pub(crate) rolled_ms: [AtomicI64; 2],
     pub(crate) spill: SpillFile,
     pub(crate) schemas: SchemaCatalog,
-    pub(crate) directory: Arc<RestDirectory>,
+    pub(crate) directory: Arc<RestDirectory<SeriesSource>>,
     pub(crate) block_cache: BlockCache,
     pub(crate) step_times_cache: BlockCache<GroupStepTimes>,
     pub(crate) lifetime_cache: BlockCache<ColumnLifetimes>,

@@ -38,7 +38,7 @@ pub struct ChurnQueryOptions {
 
 /// The CPU time of one request in one system. It is NaN if the request was refused.
 #[derive(Clone, Copy, serde::Serialize)]
-struct RequestCost {
+struct RepeatedCost {
     first_ms: f64,
     /// The median of the repetitions.
     repeated_ms: f64,
@@ -48,7 +48,7 @@ struct RequestCost {
 #[derive(serde::Serialize)]
 struct SystemCosts {
     name: &'static str,
-    requests: Vec<RequestCost>,
+    requests: Vec<RepeatedCost>,
     peak_memory_mb: f64,
 }
 
@@ -119,7 +119,7 @@ fn time_all(
         let first_ms = ask();
         let mut repeated = Vec::from_iter((0..turns).map(|_| ask()));
         repeated.sort_by(f64::total_cmp);
-        RequestCost { first_ms, repeated_ms: repeated[repeated.len() / 2] }
+        RepeatedCost { first_ms, repeated_ms: repeated[repeated.len() / 2] }
     };
     let requests = requests.iter().map(time).collect();
     Ok(SystemCosts { name, requests, peak_memory_mb: system.peak_memory_mb()? })
@@ -133,7 +133,7 @@ fn table(requests: &[DashboardRequest], costs: &[SystemCosts]) -> MarkdownTable 
     let mut rows = Vec::new();
     for (index, request) in requests.iter().enumerate() {
         rows.push(row(request.name, &|system| {
-            let RequestCost { first_ms, repeated_ms } = system.requests[index];
+            let RepeatedCost { first_ms, repeated_ms } = system.requests[index];
             format!("{repeated_ms:.1} ({first_ms:.0})")
         }));
     }

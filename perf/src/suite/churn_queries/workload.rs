@@ -9,13 +9,13 @@ use strobe_wire::schema::{Labels, STALE};
 
 /// All series, in the order in which they begin.
 pub(super) struct ChurnCluster {
-    series: Vec<GeneratedSeries>,
+    series: Vec<ClusterSeries>,
     /// CronJobs run for all of this time, and the other pods at its end.
     pub(super) time_ms: Range<i64>,
     pub(super) pods_from_ms: i64,
 }
 
-struct GeneratedSeries {
+struct ClusterSeries {
     labels: Labels,
     /// From the first sample to the stale marker.
     life_ms: Range<i64>,
@@ -114,7 +114,7 @@ impl ChurnCluster {
         let scrape_near = |ms: i64| ms / INTERVAL_MS * INTERVAL_MS + offset_ms;
 
         let identity = [("__name__", metric), ("job", target.job), ("instance", target.instance)];
-        self.series.push(GeneratedSeries {
+        self.series.push(ClusterSeries {
             labels: Labels::of(&[&identity, labels].concat()),
             life_ms: scrape_near(life_ms.start)..scrape_near(life_ms.end),
             shape,
@@ -123,7 +123,7 @@ impl ChurnCluster {
     }
 }
 
-impl GeneratedSeries {
+impl ClusterSeries {
     fn within(&self, time_ms: &Range<i64>) -> RemoteSeries {
         let Range { start: first_ms, end: stale_ms } = self.life_ms;
         let scrapes_before = |ms: i64| ((ms - first_ms).max(0) + INTERVAL_MS - 1) / INTERVAL_MS;

@@ -93,7 +93,8 @@ fn queries_of_both_languages_share_one_measured_budget() {
     };
     let count =
         |steps| ask("/loki/api/v1", "count(count_over_time({app=`x`} | logfmt [1h]))", steps);
-    let promql = ask("/api/v1", "count(count_values(`t`, vector(time())))", 4000);
+    let recurring = "count_values(`t`, vector(time() % 2500))";
+    let promql = ask("/api/v1", &format!("count({recurring} * {recurring})"), 5000);
     let nest = |wrap: &dyn Fn(String) -> String| {
         ask(
             "/api/v1",

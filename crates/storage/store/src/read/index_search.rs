@@ -8,6 +8,7 @@ use super::matching::CompiledMatcher;
 use crate::labels::{INSTANCE, METRIC_NAME};
 use crate::names::SeriesSet;
 use crate::names::name_index::{NameIndex, NameIndexBuilder};
+use crate::write::head::SeriesSource;
 use crate::write::rest_directory::{DirectorySnapshot, ListedSection, SectionGroup};
 use crate::write::revision::Revision;
 use crate::{Store, StoreError, TimeRange};
@@ -20,7 +21,7 @@ use strobe_wire::sync::lock;
 /// The matching series of one group.
 pub(super) struct GroupMatch<'a> {
     /// In the order of the index.
-    pub(super) sections: &'a [ListedSection],
+    pub(super) sections: &'a [ListedSection<SeriesSource>],
     pub(super) index: &'a NameIndex,
     pub(super) series: SeriesSet,
     /// Whether all sections lie wholly within the range.
@@ -33,7 +34,7 @@ impl Store {
         &self,
         matchers: &[CompiledMatcher],
         range: TimeRange,
-    ) -> DirectorySnapshot {
+    ) -> DirectorySnapshot<SeriesSource> {
         if matchers.iter().all(|matcher| matcher.required_value(INSTANCE).is_none()) {
             return self.shared.directory.snapshot(range);
         }
@@ -55,16 +56,16 @@ impl Store {
     /// Calls `visit` for each group with series that satisfy all matchers, and may have samples in `range`.
     pub(super) fn search_groups(
         &self,
-        groups: &[Arc<SectionGroup>],
+        groups: &[Arc<SectionGroup<SeriesSource>>],
         matchers: &[CompiledMatcher],
         range: TimeRange,
         visit: &mut dyn FnMut(GroupMatch<'_>) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
-        let mut search = |group: &SectionGroup, index: &NameIndex| {
+        let mut search = |group: &SectionGroup<SeriesSource>, index: &NameIndex| {
             matches_in(group, index, matchers, range).map_or(Ok(()), &mut *visit)
         };
         let required = RequiredLabels::of(matchers);
-        let may_match = |section: &&ListedSection| {
+        let may_match = |section: &&ListedSection<SeriesSource>| {
             range.meets(section.span)
                 && section.metrics.may_have_all(required.metric)
                 && section.source.upgrade().is_some_and(|source| required.may_be_in(&source.read()))
@@ -103,7 +104,7 @@ impl Store {
     /// ones, so only one of those is read.
     pub(super) fn search_metrics(
         &self,
-        groups: &[Arc<SectionGroup>],
+        groups: &[Arc<SectionGroup<SeriesSource>>],
         matchers: &[CompiledMatcher],
         range: TimeRange,
         visit: &mut dyn FnMut(GroupMatch<'_>) -> Result<(), StoreError>,
@@ -115,7 +116,7 @@ impl Store {
                 continue;
             }
 
-            let is_new = |section: &&ListedSection| {
+            let is_new = |section: &&ListedSection<SeriesSource>| {
                 range.meets(section.span) && seen.insert(section.metrics_hash)
             };
             let mut examples = Vec::from_iter(group.sections.iter().filter(is_new).cloned());
@@ -131,7 +132,7 @@ impl Store {
     /// Indexes a whole group, and adds the index's size to `kept_bytes`. Returns `None` if a section is missing.
     fn kept_index<'g>(
         &self,
-        group: &'g SectionGroup,
+        group: &'g SectionGroup<SeriesSource>,
         kept_bytes: &mut usize,
     ) -> Option<&'g NameIndex> {
         let _turn = lock(&group.indexing);
@@ -153,7 +154,11 @@ impl Store {
     }
 
     /// Indexes sections. Those that have expired meanwhile, or whose names cannot be read, are removed.
-    fn index_of(&self, sections: &mut Vec<ListedSection>, only_metric: Option<&str>) -> NameIndex {
+    fn index_of(
+        &self,
+        sections: &mut Vec<ListedSection<SeriesSource>>,
+        only_metric: Option<&str>,
+    ) -> NameIndex {
         let mut builder = NameIndexBuilder::default();
         sections.retain(|section| {
             let Some(source) = section.source.upgrade() else { return false };
@@ -172,7 +177,7 @@ impl Store {
 }
 
 fn matches_in<'a>(
-    group: &'a SectionGroup,
+    group: &'a SectionGroup<SeriesSource>,
     index: &'a NameIndex,
     matchers: &[CompiledMatcher],
     range: TimeRange,

@@ -52,7 +52,7 @@ impl<'a> PresenceCheck<'a> {
         }
         let key = (source.id, schema);
         if !self.stored.contains_key(&key) {
-            self.stored.insert(key, self.stored_lifetimes(&view, key, shape));
+            self.stored.insert(key, self.stored_lifetimes(&view, source.id, schema, shape));
         }
         self.stored[&key]
             .as_ref()
@@ -102,7 +102,8 @@ impl<'a> PresenceCheck<'a> {
     fn stored_lifetimes(
         &self,
         view: &SegmentView,
-        (source, schema): (u128, u64),
+        source: u128,
+        schema: u64,
         shape: SectionShape,
     ) -> Option<Vec<TimeRange>> {
         let mut lives = vec![TimeRange::EMPTY; shape.columns];

@@ -3,7 +3,6 @@
 //! A day has thousands of times and 24 hours, so it is this form that is cached.
 
 use crate::block::CachedBytes;
-use crate::compact::level::step_end;
 use std::sync::Arc;
 
 /// The steps in which one series has samples, ascending.
@@ -27,7 +26,8 @@ impl StepTimes {
     pub(crate) fn new(mut times: &[i64], step_ms: u32) -> Self {
         let steps = std::iter::from_fn(|| {
             let first_ms = *times.first()?;
-            let end_ms = step_end(first_ms, step_ms.max(1).into());
+            let end_ms =
+                first_ms.saturating_add(first_ms.wrapping_neg().rem_euclid(step_ms.max(1).into()));
             let own = times.split_off(..times.partition_point(|time| *time <= end_ms))?;
             Some(ListedStep { end_ms, first_ms, last_ms: *own.last()?, count: own.len() as f64 })
         });

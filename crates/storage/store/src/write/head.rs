@@ -39,7 +39,7 @@ pub(crate) struct SourceState {
     /// The active sections, by schema id. They are boxed, as a map's smallest node has room for eleven.
     pub(crate) sections: BTreeMap<u64, Box<HeadSection>>,
     /// Sections whose samples are all sealed. Their schemas are in the [`SchemaCatalog`].
-    pub(crate) resting: RestingSections,
+    pub(crate) resting: RestingSections<SeriesSource>,
     pub(crate) remote: RemoteStaging,
     pub(crate) filter: LabelFilter,
     /// The sum of [`Self::metrics_hashes`], which can be read without visiting the sections.
@@ -203,7 +203,7 @@ impl SourceState {
 
 impl SeriesSource {
     /// Creates a source of this store, without labels.
-    pub(crate) fn local(id: u128, directory: &Arc<RestDirectory>) -> Arc<Self> {
+    pub(crate) fn local(id: u128, directory: &Arc<RestDirectory<Self>>) -> Arc<Self> {
         Arc::new_cyclic(|source| {
             let link =
                 DirectoryLink { directory: Arc::clone(directory), id, source: source.clone() };

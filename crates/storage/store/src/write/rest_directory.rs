@@ -9,7 +9,6 @@
 //! snapshot. One that goes to rest meanwhile is found in its source, by [`super::resting::RestingSections::unlisted`].
 //! Nothing here is stored. Take no source's lock while holding the directory's.
 
-use super::head::SeriesSource;
 use super::revision::Revision;
 use crate::TimeRange;
 use crate::names::MetricFilter;
@@ -19,14 +18,14 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 use strobe_wire::sync::lock;
 
-/// The awake sources and the listed sections of a store.
-#[derive(Debug, Default)]
-pub(crate) struct RestDirectory(Mutex<DirectoryState>);
+/// The awake sources and the listed sections of a store. `S` is a source, which the directory only points to.
+#[derive(Debug)]
+pub(crate) struct RestDirectory<S>(Mutex<DirectoryState<S>>);
 
-#[derive(Debug, Default)]
-struct DirectoryState {
-    awake: BTreeMap<u128, Weak<SeriesSource>>,
-    groups: BTreeMap<GroupId, Arc<SectionGroup>>,
+#[derive(Debug)]
+struct DirectoryState<S> {
+    awake: BTreeMap<u128, Weak<S>>,
+    groups: BTreeMap<GroupId, Arc<SectionGroup<S>>>,
 }
 
 /// Where a section is listed.
@@ -39,9 +38,9 @@ pub(crate) struct GroupId {
 
 /// Sections that are indexed together. A change makes a new group without an index.
 #[derive(Debug)]
-pub(crate) struct SectionGroup {
+pub(crate) struct SectionGroup<S> {
     /// Sorted by source and schema.
-    pub(crate) sections: Vec<ListedSection>,
+    pub(crate) sections: Vec<ListedSection<S>>,
     /// It contains the spans of all sections.
     pub(crate) span: TimeRange,
     /// The index of all sections, and its bytes.
@@ -54,9 +53,9 @@ pub(crate) struct SectionGroup {
     pub(crate) indexing: Mutex<()>,
 }
 
-#[derive(Clone, Debug)]
-pub(crate) struct ListedSection {
-    pub(crate) source: Weak<SeriesSource>,
+#[derive(Debug)]
+pub(crate) struct ListedSection<S> {
+    pub(crate) source: Weak<S>,
     pub(crate) schema: u64,
     pub(crate) span: TimeRange,
     pub(crate) metrics: MetricFilter,
@@ -65,16 +64,28 @@ pub(crate) struct ListedSection {
 }
 
 /// Where the series of a time range are, at one moment.
-pub(crate) struct DirectorySnapshot {
+pub(crate) struct DirectorySnapshot<S> {
     /// Sorted by id.
-    pub(crate) sources: Vec<Arc<SeriesSource>>,
-    pub(crate) groups: Vec<Arc<SectionGroup>>,
+    pub(crate) sources: Vec<Arc<S>>,
+    pub(crate) groups: Vec<Arc<SectionGroup<S>>>,
     /// It has all sections that were listed before this.
     pub(crate) taken_at: Revision,
 }
 
-impl RestDirectory {
-    pub(crate) fn snapshot(&self, range: TimeRange) -> DirectorySnapshot {
+impl<S> Default for RestDirectory<S> {
+    fn default() -> Self {
+        Self(Mutex::new(DirectoryState { awake: BTreeMap::new(), groups: BTreeMap::new() }))
+    }
+}
+
+impl<S> Clone for ListedSection<S> {
+    fn clone(&self) -> Self {
+        Self { source: self.source.clone(), ..*self }
+    }
+}
+
+impl<S> RestDirectory<S> {
+    pub(crate) fn snapshot(&self, range: TimeRange) -> DirectorySnapshot<S> {
         let taken_at = Revision::next();
         let state = lock(&self.0);
         let groups = state.groups.values().filter(|group| range.meets(group.span));
@@ -110,7 +121,7 @@ impl RestDirectory {
         }
     }
 
-    pub(super) fn wake(&self, id: u128, source: &Weak<SeriesSource>) {
+    pub(super) fn wake(&self, id: u128, source: &Weak<S>) {
         lock(&self.0).awake.insert(id, source.clone());
     }
 
@@ -119,7 +130,7 @@ impl RestDirectory {
     }
 
     /// Adds a section, or replaces the one that is listed in `group`. Returns where it is.
-    pub(super) fn list(&self, section: ListedSection, group: Option<GroupId>) -> GroupId {
+    pub(super) fn list(&self, section: ListedSection<S>, group: Option<GroupId>) -> GroupId {
         let mut state = lock(&self.0);
         let id = group.unwrap_or_else(|| state.open_group(section.span.end_ms));
         let group = without_index(
@@ -134,7 +145,7 @@ impl RestDirectory {
         id
     }
 
-    pub(super) fn unlist(&self, source: &Weak<SeriesSource>, schema: u64, id: GroupId) {
+    pub(super) fn unlist(&self, source: &Weak<S>, schema: u64, id: GroupId) {
         let mut state = lock(&self.0);
         let Some(group) = state.groups.get_mut(&id).map(without_index) else { return };
         if let Ok(at) = group.find(source, schema) {
@@ -148,7 +159,7 @@ impl RestDirectory {
     }
 }
 
-impl DirectoryState {
+impl<S> DirectoryState<S> {
     /// Returns a group with room for a section that ends at this time.
     fn open_group(&self, end_ms: i64) -> GroupId {
         let day = i32::try_from(end_ms.div_euclid(DAY_MS)).unwrap_or(i32::MIN);
@@ -161,8 +172,8 @@ impl DirectoryState {
     }
 }
 
-impl SectionGroup {
-    pub(crate) fn new(sections: Vec<ListedSection>) -> Self {
+impl<S> SectionGroup<S> {
+    pub(crate) fn new(sections: Vec<ListedSection<S>>) -> Self {
         let span =
             sections.iter().map(|section| section.span).fold(TimeRange::EMPTY, TimeRange::joined);
         Self {
@@ -185,7 +196,7 @@ impl SectionGroup {
         &self.index.get_or_init(|| (index, bytes)).0
     }
 
-    fn find(&self, source: &Weak<SeriesSource>, schema: u64) -> Result<usize, usize> {
+    fn find(&self, source: &Weak<S>, schema: u64) -> Result<usize, usize> {
         self.sections.binary_search_by_key(&(source.as_ptr(), schema), |section| {
             (section.source.as_ptr(), section.schema)
         })
@@ -193,7 +204,7 @@ impl SectionGroup {
 }
 
 /// Prepares a group for a change. Running queries keep it as it was.
-fn without_index(group: &mut Arc<SectionGroup>) -> &mut SectionGroup {
+fn without_index<S>(group: &mut Arc<SectionGroup<S>>) -> &mut SectionGroup<S> {
     if Arc::get_mut(group).is_none() {
         *group = Arc::new(SectionGroup::new(group.sections.clone()));
     }

@@ -2,7 +2,6 @@
 //!
 //! Only sections of pushed series are listed there. Hosts share their schemas, so a query reads each of those once.
 
-use super::head::SeriesSource;
 use super::rest_directory::{ListedSection, RestDirectory};
 use super::revision::Revision;
 use super::section::RestingSection;
@@ -11,12 +10,12 @@ use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::{Arc, Weak};
 
-/// Sections by their schemas' ids.
-#[derive(Debug, Default)]
-pub(crate) struct RestingSections {
+/// Sections by their schemas' ids. `S` is the source that has them.
+#[derive(Debug)]
+pub(crate) struct RestingSections<S> {
     sections: BTreeMap<u64, RestingSection>,
     /// `None` in a source that another broker has sent.
-    link: Option<DirectoryLink>,
+    link: Option<DirectoryLink<S>>,
     unlisted_count: usize,
     /// Taken after a section was last listed.
     listed_at: Revision,
@@ -25,14 +24,14 @@ pub(crate) struct RestingSections {
 
 /// A source's connection to its store's directory.
 #[derive(Debug)]
-pub(crate) struct DirectoryLink {
-    pub(crate) directory: Arc<RestDirectory>,
+pub(crate) struct DirectoryLink<S> {
+    pub(crate) directory: Arc<RestDirectory<S>>,
     pub(crate) id: u128,
-    pub(crate) source: Weak<SeriesSource>,
+    pub(crate) source: Weak<S>,
 }
 
-impl RestingSections {
-    pub(super) fn linked(link: DirectoryLink) -> Self {
+impl<S> RestingSections<S> {
+    pub(super) fn linked(link: DirectoryLink<S>) -> Self {
         Self { link: Some(link), ..Self::default() }
     }
 
@@ -119,7 +118,19 @@ impl RestingSections {
     }
 }
 
-impl Deref for RestingSections {
+impl<S> Default for RestingSections<S> {
+    fn default() -> Self {
+        Self {
+            sections: BTreeMap::new(),
+            link: None,
+            unlisted_count: 0,
+            listed_at: Revision::default(),
+            is_awake: false,
+        }
+    }
+}
+
+impl<S> Deref for RestingSections<S> {
     type Target = BTreeMap<u64, RestingSection>;
 
     fn deref(&self) -> &Self::Target {
@@ -127,7 +138,7 @@ impl Deref for RestingSections {
     }
 }
 
-impl DirectoryLink {
+impl<S> DirectoryLink<S> {
     fn list(&self, schema: u64, section: &mut RestingSection) {
         let RestingSection { span, metrics, metrics_hash, group, .. } = *section;
         let listed =

@@ -53,6 +53,13 @@ struct TakenColumn<'b> {
     samples: &'b [Sample<u64>],
 }
 
+/// The period of `2^bits` milliseconds in which a series of about that length begins.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct LifePeriod {
+    bits: u32,
+    number: i64,
+}
+
 /// Folds the samples up to `last_ms` that have arrived since the newest seal began.
 pub(super) fn fold_through(
     source: u128,
@@ -322,10 +329,10 @@ impl TakenColumn<'_> {
     }
 
     /// Returns a key that only series of about the same start and length share.
-    fn life_period(&self) -> (u32, i64) {
+    fn life_period(&self) -> LifePeriod {
         let TimeRange { start_ms, end_ms } = self.span();
         let bits = (end_ms.abs_diff(start_ms) | 1).ilog2().max(LIFETIME_BITS_MIN);
-        (bits, start_ms >> bits)
+        LifePeriod { bits, number: start_ms >> bits }
     }
 
     fn times(&self) -> impl Iterator<Item = i64> {
