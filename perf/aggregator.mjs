@@ -12,7 +12,6 @@ import {
   freeAddress,
   get,
   programPath,
-  seeded,
   sequence,
   startServer,
   stopAll,
@@ -20,6 +19,7 @@ import {
   values,
   writeLines,
 } from "../tests/e2e/aggregator/support.mjs";
+import { seededRandom } from "../viz/web/test/random.mjs";
 
 const LINES_PER_HOST = 20;
 const FIELDS = 10;
@@ -47,8 +47,8 @@ console.table(results);
 
 async function measure(server, receiver = server) {
   const before = cpuNs(server.pid());
-  const random = seeded(55);
-  const latest = sequence(hostCount * LINES_PER_HOST, () => sequence(FIELDS, () => random(1e6)));
+  const random = seededRandom(55);
+  const latest = sequence(hostCount * LINES_PER_HOST, () => sequence(FIELDS, () => random.below(1e6)));
   const startMs = Date.now() - (roundCount + 12) * 10_000;
   for (let round = 0; round < roundCount; round++) {
     const lines = latest.map((fields, index) => nextLine(fields, index, startMs + round * 10_000, random));
@@ -75,8 +75,8 @@ async function measure(server, receiver = server) {
 /** A third each of the fields are constants, counters and percentages. */
 function nextLine(fields, index, atMs, random) {
   const texts = fields.map((_, at) => {
-    if (at % 3 === 1) fields[at] += random(1000);
-    return `field_${at}=${at % 3 === 2 ? random(10_000) / 100 : `${fields[at]}i`}`;
+    if (at % 3 === 1) fields[at] += random.below(1000);
+    return `field_${at}=${at % 3 === 2 ? random.below(10_000) / 100 : `${fields[at]}i`}`;
   });
   return `part${index % 5},device=d${index % 4},host=web-${Math.floor(index / LINES_PER_HOST)},region=eu-west ${texts} ${atMs}`;
 }

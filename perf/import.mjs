@@ -9,8 +9,9 @@ import { appendFileSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync
 import { join } from "node:path";
 import { blockNames, launchImport } from "../tests/e2e/prometheus3/support/blocks.mjs";
 import { instant, values } from "../tests/e2e/prometheus3/support/client.mjs";
-import { HOUR_MS, seeded, sequence } from "../tests/e2e/prometheus3/support/float-data.mjs";
+import { HOUR_MS, sequence } from "../tests/e2e/prometheus3/support/float-data.mjs";
 import { CACHE, Program, prometheusPath, startBroker, stopAll } from "../tests/e2e/prometheus3/support/servers.mjs";
+import { seededRandom } from "../viz/web/test/random.mjs";
 
 const SERIES_PER_HOST = 500;
 const INTERVAL_MS = 15_000;
@@ -18,10 +19,10 @@ const BLOCK_MS = 2 * HOUR_MS;
 /** From a value to the next, as in node_exporter: constants, rare events, bytes, CPU seconds and memory. */
 const KINDS = [
   (value) => value,
-  (value, random) => value + Number(random(50) === 0),
-  (value, random) => value + random(1e6),
-  (value, random) => Math.round(value * 100 + random(1500)) / 100,
-  (value, random) => Math.abs(value + (random(201) - 100) * 4096),
+  (value, random) => value + Number(random.below(50) === 0),
+  (value, random) => value + random.below(1e6),
+  (value, random) => Math.round(value * 100 + random.below(1500)) / 100,
+  (value, random) => Math.abs(value + (random.below(201) - 100) * 4096),
 ];
 
 const [hostCount = 50, hours = 12] = process.argv.slice(2).map(Number);
@@ -77,8 +78,8 @@ async function generateBlocks() {
   rmSync(partial, { recursive: true, force: true });
   mkdirSync(partial, { recursive: true });
 
-  const random = seeded(54);
-  const hosts = sequence(hostCount, () => sequence(SERIES_PER_HOST, () => random(1e6)));
+  const random = seededRandom(54);
+  const hosts = sequence(hostCount, () => sequence(SERIES_PER_HOST, () => random.below(1e6)));
   const endMs = Math.floor(Date.now() / BLOCK_MS) * BLOCK_MS;
   for (let startMs = endMs - hours * HOUR_MS; startMs < endMs; startMs += BLOCK_MS) {
     console.log(`Writing the block from ${new Date(startMs).toISOString()}`);
@@ -94,7 +95,7 @@ async function generateBlocks() {
 /** Returns a host's samples for one block, and advances the values in `latest`. */
 function hostLines({ host, latest, startMs, random }) {
   // Each target has its own phase, and some scrapes are a few milliseconds late.
-  const offsetMs = () => 1 + ((host * 977) % 14_000) + (random(20) === 0 ? random(30) : 0);
+  const offsetMs = () => 1 + ((host * 977) % 14_000) + (random.below(20) === 0 ? random.below(30) : 0);
   const times = sequence(BLOCK_MS / INTERVAL_MS, (at) => String((startMs + at * INTERVAL_MS + offsetMs()) / 1000));
   const lines = [];
   for (const time of times) {

@@ -3,11 +3,11 @@
 import assert from "node:assert/strict";
 import { afterEach, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { seededRandom } from "../../../viz/web/test/random.mjs";
 import {
   aggregatorFlag,
   eventually,
   QUICK,
-  seeded,
   sequence,
   startBroker,
   startInfluxDb,
@@ -56,9 +56,9 @@ test(`${KILLS} kills lose nothing`, async (t) => {
   // Each is killed independently of the others.
   await Promise.all(
     [strobe, prometheus, influx].map(async (victim, seed) => {
-      const random = seeded(55 + seed);
+      const random = seededRandom(55 + seed);
       for (let kill = 0; kill < KILLS; kill++) {
-        await sleep(random(600));
+        await sleep(random.below(600));
         await victim.kill("SIGKILL");
         await victim.restart();
       }

@@ -11,7 +11,7 @@ import { freeAddress, Program, temporaryDir, until } from "../../../viz/web/test
 import { post, postForm } from "../prometheus3/support/client.mjs";
 
 export * from "../prometheus3/support/client.mjs";
-export { seeded, sequence } from "../prometheus3/support/float-data.mjs";
+export { sequence } from "../prometheus3/support/float-data.mjs";
 export * from "../prometheus3/support/servers.mjs";
 
 export const QUICK = { batch_send_deadline: "50ms", max_backoff: "200ms" };

@@ -6,6 +6,7 @@ import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { seededRandom } from "../../../viz/web/test/random.mjs";
 import { lines, values } from "./support/client.mjs";
 import { sequence } from "./support/float-data.mjs";
 import { startBroker, startPrometheus, stopAll, temporaryDir, until } from "./support/servers.mjs";
@@ -26,11 +27,7 @@ const startBoth = (config) => Promise.all([startPrometheus({ config: () => confi
 
 /** Each job takes another combination. The addresses are never scraped, as the interval is a year. */
 function generatedJob(number) {
-  let state = number + 1;
-  const pick = (choices) => {
-    state = (state * 48271) % 2147483647;
-    return choices[state % choices.length];
-  };
+  const { pick } = seededRandom(number + 1);
   const rules = [
     { source_labels: ["note"], regex: "a.b", target_label: "matched", replacement: "yes" },
     { source_labels: ["k8s.zone"], target_label: "zone.name" },

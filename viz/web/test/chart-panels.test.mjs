@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { load } from "./load.mjs";
+import { seededRandom } from "./random.mjs";
 
 const { createScale } = await load("charts/plot/scale");
 const { timeAxis } = await load("charts/plot/time-axis");
@@ -35,14 +36,6 @@ const scaleOf = (min, max, options) => createScale({ min, max }, { format: Strin
 const ends = ({ min, max }) => [min, max];
 const labels = (axis, lengthPx) => axis.ticks(lengthPx).map(({ text }) => text);
 
-function randomNumbers(seed) {
-  let state = seed;
-  return () => {
-    state = (state * 48271) % 2147483647;
-    return state / 2147483647;
-  };
-}
-
 test("a soft limit holds until the data passes it, and a hard one always", () => {
   assert.deepEqual(ends(scaleOf(20, 30, { softMin: 0, softMax: 100 })), [0, 100]);
   assert.deepEqual(ends(scaleOf(0, 1 + Number.EPSILON, { softMax: 1 })), [0, 1]);
@@ -63,19 +56,20 @@ test("ticks that would look the same get more decimals", () => {
 });
 
 test("any data and limits give a scale with a length, and at least 2 ticks on it", () => {
-  const random = randomNumbers(31);
-  const number = () => (random() < 0.2 ? 0 : (random() - 0.4) * 10 ** Math.floor(random() * 60 - 30));
-  const maybe = (value) => (random() < 0.3 ? value : undefined);
+  const random = seededRandom(31);
+  const number = () =>
+    random.fraction() < 0.2 ? 0 : (random.fraction() - 0.4) * 10 ** Math.floor(random.fraction() * 60 - 30);
+  const maybe = (value) => (random.fraction() < 0.3 ? value : undefined);
   for (let round = 0; round < 3000; round += 1) {
     const logBase = maybe(2);
     const linearThreshold = logBase && maybe(1);
     const first = number();
-    const data = [first, random() < 0.2 ? first : number()]
+    const data = [first, random.fraction() < 0.2 ? first : number()]
       .map((value) => (logBase && !linearThreshold ? Math.abs(value) || 1 : value))
       .sort((a, b) => a - b);
     const options = { min: maybe(number()), max: maybe(number()), softMax: maybe(number()), logBase, linearThreshold };
     const scale = scaleOf(...data, { ...options, steps: maybe("whole") });
-    const ticks = scale.ticks(40 + random() * 400);
+    const ticks = scale.ticks(40 + random.fraction() * 400);
 
     const context = JSON.stringify({ round, data, options });
     assert.ok(scale.min < scale.max, context);
@@ -167,9 +161,9 @@ test("the area of an old threshold ends at the next one", () => {
 });
 
 test("every value falls between the edges of its bucket, and the buckets are bounded", () => {
-  const random = randomNumbers(7);
+  const random = seededRandom(7);
   for (let round = 0; round < 300; round += 1) {
-    const values = Array.from({ length: 20 }, () => Math.round((random() - 0.3) * 10 ** (round % 9)) / 10);
+    const values = Array.from({ length: 20 }, () => Math.round((random.fraction() - 0.3) * 10 ** (round % 9)) / 10);
     const extent = { min: Math.min(...values), max: Math.max(...values) };
     const { edges, indexOf } = evenBuckets(extent, { count: 30, size: round % 2 ? 0.1 : undefined });
     assert.ok(edges.length <= 1003);

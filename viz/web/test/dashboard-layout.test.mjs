@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { load } from "./load.mjs";
+import { seededRandom } from "./random.mjs";
 
 const { layOut, PANELS_MAX, REPEATS_MAX } = await load("pages/dashboards/layout");
 const edit = await load("pages/dashboards/edit/operations");
@@ -93,11 +94,7 @@ test("removing a collapsed row keeps its panels", () => {
 });
 
 test("no sequence of edits overlaps panels, or loses one or its unknown fields", () => {
-  let seed = 31;
-  const below = (limit) => {
-    seed = (seed * 48271) % 2147483647;
-    return seed % limit;
-  };
+  const { below } = seededRandom(31);
   const overlap = (a, b) => a.x < b.x + b.w && b.x < a.x + a.w && a.y < b.y + b.h && b.y < a.y + a.h;
 
   for (const round of numbers(100)) {

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { load } from "./load.mjs";
+import { seededRandom } from "./random.mjs";
 
 const { upgradeDashboard } = await load("dashboards/upgrade");
 const { parseTime, parseDuration, roundInterval } = await load("dashboards/time-range");
@@ -12,14 +13,6 @@ const { addFilters } = await load("dashboards/queries/ad-hoc");
 const { compileRegex } = await load("dashboards/regex/index");
 
 const RANGE = { fromMs: 1_700_000_000_000, toMs: 1_700_003_600_000 };
-
-function seededPicker(seed) {
-  let state = seed;
-  return (choices) => {
-    state = (state * 48271) % 2147483647;
-    return choices[state % choices.length];
-  };
-}
 
 async function variablesOf(list, urlValues = {}) {
   const variables = createVariables(upgradeDashboard({ templating: { list } }), urlValues);
@@ -76,7 +69,7 @@ test("the inputs and library panels of an export are filled in", () => {
 });
 
 test("any JSON upgrades to panels on the grid, and a second upgrade changes nothing", () => {
-  const pick = seededPicker(31);
+  const { pick } = seededRandom(31);
   const keys = "panels panels rows gridPos id x y w h span targets type templating list name datasource".split(" ");
   const random = (depth) => {
     const kind = depth === 0 ? "scalar" : pick(["scalar", "array", "object", "object"]);
@@ -134,7 +127,7 @@ test("values are formatted and escaped for their place", async () => {
 });
 
 test("a compact alternation matches its values and no others", () => {
-  const pick = seededPicker(5);
+  const { pick } = seededRandom(5);
   const word = () => Array.from({ length: pick([0, 1, 2, 3, 4]) }, () => pick([..."ab.|😀😁a"])).join("");
   for (let round = 0; round < 300; round++) {
     const values = Array.from({ length: pick([1, 2, 5, 40]) }, word);
@@ -190,7 +183,7 @@ test("ad hoc filters reach every selector and nothing else", async () => {
 });
 
 test("random regular expressions match as the built-in ones do", () => {
-  const pick = seededPicker(7);
+  const { pick } = seededRandom(7);
   const atom = () => pick(["a", "b", ".", "[ab]", "[^a]", "\\d", "\\w", "\\."]);
   const quantifier = () => pick(["", "", "*", "+", "?", "*?", "+?", "{2}", "{1,2}", "{0,}"]);
   const term = (depth) =>

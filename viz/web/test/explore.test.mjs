@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { load } from "./load.mjs";
+import { seededRandom } from "./random.mjs";
 
 const { tokenize, isLogql, isLogQuery, ALL_STREAMS } = await load("ui/query-editor/tokens");
 const { locateError, checkableText } = await load("ui/query-editor/error-position");
@@ -14,26 +15,13 @@ const { mergeArrivals } = await load("pages/logs/line-order");
 const builder = await load("pages/explore/builder-query");
 const { logRows, commonLabels } = await load("charts/panels/logs-rows");
 
-function seeded(seed) {
-  let state = seed;
-  const below = (count) => {
-    state = (Math.imul(state, 1664525) + 1013904223) >>> 0;
-    return Math.floor((state / 2 ** 32) * count);
-  };
-  const pick = (items) => items[below(items.length)];
-  return {
-    below,
-    pick,
-    text: (pieces, countMax) => Array.from({ length: below(countMax) }, () => pick(pieces)).join(""),
-  };
-}
-
 const PIECES = [..."{}()[]|=~!,\"'`\\#$ \n😀", "json", "a", "5m", "by", "rate"];
+const randomText = (random, limit) => Array.from({ length: random.below(limit) }, () => random.pick(PIECES)).join("");
 
 test("tokens cover every character but spaces, and no text makes the readers throw", () => {
-  const random = seeded(1);
+  const random = seededRandom(1);
   for (let i = 0; i < 3000; i++) {
-    const text = random.text(PIECES, 14);
+    const text = randomText(random, 14);
     const covered = tokenize(text).map(({ from, to }) => text.slice(from, to));
     assert.equal(covered.join("").replace(/\s/g, ""), text.replace(/\s/g, ""), text);
     assert.ok((positionAt(text)?.from ?? 0) <= text.length, text);
@@ -130,7 +118,7 @@ test("indenting JSON keeps long numbers and strings as they are", () => {
 });
 
 test("lines that arrive late or twice leave the list an unbroken start of the result", () => {
-  const random = seeded(2);
+  const random = seededRandom(2);
   const all = [];
   for (const time of [1000, 999])
     for (const source of ["10", "f"]) for (let end = 12; end > 0; end--) all.push({ key: `${time}.${source}.${end}` });
@@ -150,12 +138,12 @@ test("lines that arrive late or twice leave the list an unbroken start of the re
 });
 
 test("the builder reads back every query that it writes", () => {
-  const random = seeded(3);
+  const random = seededRandom(3);
   for (let i = 0; i < 1000; i++) {
     const matcher = () => ({
       name: "a",
       operator: random.pick(Object.keys(builder.OPERATORS)),
-      value: random.text(PIECES, 5),
+      value: randomText(random, 5),
     });
     const text = builder.toPromql({
       metric: random.pick(["up", "a:b_total", "rate"]),

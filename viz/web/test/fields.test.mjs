@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { load } from "./load.mjs";
+import { seededRandom } from "./random.mjs";
 
 const { formatUnit, UNIT_CHOICES } = await load("charts/fields/units");
 const { applyFieldConfig } = await load("charts/fields/apply");
@@ -38,15 +39,6 @@ const override = (id, options, properties) => ({
 const propsOf = (panel, frames) => ({ panel, data: { frames }, interpolate });
 const shown = (panel, frames) =>
   readingsOf(propsOf(panel, frames)).readings.map((it) => `${it.name}=${it.display.text}`);
-
-/** Numbers from 0 to 1 that repeat for a seed. */
-function randomOf(seed) {
-  let state = seed;
-  return () => {
-    state = (state * 48271) % 2147483647;
-    return state / 2147483647;
-  };
-}
 
 test("units scale and round their values", () => {
   const cases = [
@@ -90,11 +82,11 @@ test("units scale and round their values", () => {
 });
 
 test("each unit that the editor offers is known, and formats any number", () => {
-  const random = randomOf(31);
+  const random = seededRandom(31);
   for (const unit of Object.keys(UNIT_CHOICES)) {
     assert.notEqual(formatUnit(123456, unit), `123456 ${unit}`);
     for (let round = 0; round < 200; round++) {
-      const value = (random() - 0.5) * 10 ** (random() * 60 - 30);
+      const value = (random.fraction() - 0.5) * 10 ** (random.fraction() * 60 - 30);
       assert.doesNotMatch(
         formatUnit(value, unit, [null, -3, 2, 500][round % 4]),
         /undefined|NaN|^$/,
@@ -190,9 +182,9 @@ test("colours are always hexadecimal, and each listed colour mode exists", () =>
 });
 
 test("text is readable in or on any colour", () => {
-  const random = randomOf(7);
+  const random = seededRandom(7);
   for (let round = 0; round < 500; round++) {
-    const color = `#${Math.floor(random() * 2 ** 24)
+    const color = `#${Math.floor(random.fraction() * 2 ** 24)
       .toString(16)
       .padStart(6, "0")}`;
     const fill = filledStyle(color, false);
@@ -260,10 +252,10 @@ test("a pie of 1,000 series adds up the smallest, and keeps its total", () => {
 });
 
 test("tiles fit their panel, or else it scrolls", () => {
-  const random = randomOf(3);
+  const random = seededRandom(3);
   for (let round = 0; round < 500; round++) {
-    const box = { width: 70 + random() * 1200, height: 30 + random() * 600 };
-    const count = 1 + Math.floor(random() * 60);
+    const box = { width: 70 + random.fraction() * 1200, height: 30 + random.fraction() * 600 };
+    const count = 1 + Math.floor(random.fraction() * 60);
     const orientation = ["auto", "horizontal", "vertical"][round % 3];
     const { columns, tile, isScrolling } = tileLayout(box, { count, orientation, min: { width: 64, height: 24 } });
     assert.ok(columns * tile.width <= box.width + 0.01);

@@ -1,7 +1,8 @@
 // Seeded native histograms, and the queries over them.
 
+import { seededRandom } from "../../../../viz/web/test/random.mjs";
 import { instant, range } from "./client.mjs";
-import { minute, seeded, sequence } from "./float-data.mjs";
+import { minute, sequence } from "./float-data.mjs";
 import { STALE } from "./remote-write.mjs";
 
 const CUSTOM_SCHEMA = -53;
@@ -53,14 +54,14 @@ export function histogramQueries(name) {
 
 /** Returns a series for each instance, with a sample every 30 s for 20 minutes. */
 export function histogramSeries(name, shapeOf, instanceCount = 2) {
-  const random = seeded(54);
+  const random = seededRandom(54);
   return sequence(instanceCount, (instance) => {
     let seen = [];
     const histograms = sequence(40, (at) => {
       const { isReset, isStale, factor = 1, observations, ...layout } = shapeOf(at, instance);
       if (isReset) seen = [];
       const count = observations ?? (seen.length === 0 ? FIRST_COUNT : 7);
-      seen.push(...sequence(count, () => factor * 2 ** ((random(6000) + 0.3) / 1000 - 4)));
+      seen.push(...sequence(count, () => factor * 2 ** ((random.below(6000) + 0.3) / 1000 - 4)));
       return [
         minute(at / 2) + instance * 1300,
         isStale ? { ...histogramOf([]), sum: STALE } : histogramOf(seen, layout),
