@@ -7,7 +7,6 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
-  eventually,
   fileWith,
   freeAddress,
   get,
@@ -16,6 +15,7 @@ import {
   startServer,
   stopAll,
   temporaryDir,
+  untilEqual,
   values,
   writeLines,
 } from "../tests/e2e/aggregator/support.mjs";
@@ -59,7 +59,7 @@ async function measure(server, receiver = server) {
   // Buffered work counts too.
   await sleep(10_000);
   const stored = () =>
-    eventually(
+    untilEqual(
       () => values(receiver, "sum(count_over_time(part0_field_0[1d]))", { nocache: 1 }),
       [hostCount * 4 * roundCount],
     );

@@ -5,7 +5,6 @@ import { afterEach, test } from "node:test";
 import {
   aggregatorFlag,
   doctor,
-  eventually,
   fileWith,
   lines,
   Program,
@@ -16,6 +15,7 @@ import {
   startCluster,
   stopAll,
   until,
+  untilEqual,
   values,
   writeLines,
 } from "./support.mjs";
@@ -52,7 +52,7 @@ test("the global view has each site's aggregates, and nothing else", async () =>
       ([kind, value]) => `web_queue:2s_without_instance_${kind}{site=${site}} ${value}`,
     ),
   ]);
-  await eventually(() => lines(central, '{site!=""}'), expected.sort());
+  await untilEqual(() => lines(central, '{site!=""}'), expected.sort());
 
   const [[broker]] = sites;
   assert.deepEqual(await values(broker, "count(web_queue)"), [20]);

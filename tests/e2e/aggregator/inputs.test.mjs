@@ -6,7 +6,6 @@ import { afterEach, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { startSeparateDashboard } from "../../../viz/web/test/strobe-kit.mjs";
 import {
-  eventually,
   fileWith,
   freeAddress,
   get,
@@ -19,6 +18,7 @@ import {
   stopAll,
   temporaryDir,
   until,
+  untilEqual,
   values,
   writeLines,
 } from "./support.mjs";
@@ -81,10 +81,10 @@ test("collectd writes Graphite over TCP and UDP", async () => {
   const config = `Hostname "web"\nFQDNLookup false\nBaseDir "${temporaryDir()}"\nInterval 0.1\nLoadPlugin memory\nLoadPlugin write_graphite
     <Plugin write_graphite>\n${node("tcp")}${node("udp")}</Plugin>\n`;
   new Program("/usr/sbin/collectd", ["-f", "-C", fileWith(config)]);
-  await eventually(() => values(strobe, 'count({__name__=~"(tcp|udp).web.memory.memory-used"} > 0)'), [2]);
+  await untilEqual(() => values(strobe, 'count({__name__=~"(tcp|udp).web.memory.memory-used"} > 0)'), [2]);
 
   connect(port, "127.0.0.1").end(`broken\n${"x".repeat(200_000)} 1\na.b;dc=1;team=x 1 -1\na.b;dc=1 2 -1\ncut;dc=1 12`);
-  await eventually(() => ownMetric(strobe, "metric_lines_malformed_total"), 3);
-  await eventually(() => lines(strobe, '{dc="1"}'), ["a.b{dc=1} 2"]);
+  await untilEqual(() => ownMetric(strobe, "metric_lines_malformed_total"), 3);
+  await untilEqual(() => lines(strobe, '{dc="1"}'), ["a.b{dc=1} 2"]);
   await until("the line is named", () => /Graphite: unable to parse 'broken'/.test(strobe.output()));
 });

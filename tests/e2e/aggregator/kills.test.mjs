@@ -6,7 +6,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { seededRandom } from "../../../viz/web/test/random.mjs";
 import {
   aggregatorFlag,
-  eventually,
   QUICK,
   sequence,
   startBroker,
@@ -14,6 +13,7 @@ import {
   startPrometheusReceiver,
   stopAll,
   until,
+  untilEqual,
   values,
   writeLines,
 } from "./support.mjs";
@@ -70,7 +70,7 @@ test(`${KILLS} kills lose nothing`, async (t) => {
   t.diagnostic(`${rounds * SERIES} samples`);
   assert.ok(rounds > KILLS);
   const expected = [SERIES * rounds, (SERIES * rounds * (rounds - 1)) / 2];
-  await eventually(() => influx.select("select count(value), sum(value) from m_v"), [[0, ...expected]]);
+  await untilEqual(() => influx.select("select count(value), sum(value) from m_v"), [[0, ...expected]]);
   const total = async (what) => (await values(prometheus, `sum(${what}_over_time(m_v[1h]))`))[0];
-  await eventually(() => Promise.all(["count", "sum"].map(total)), expected);
+  await untilEqual(() => Promise.all(["count", "sum"].map(total)), expected);
 });

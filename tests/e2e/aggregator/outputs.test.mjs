@@ -8,7 +8,6 @@ import { startStrobe } from "../../../viz/web/test/strobe-kit.mjs";
 import {
   aggregatorFlag,
   doctor,
-  eventually,
   get,
   lines,
   ownMetric,
@@ -22,6 +21,7 @@ import {
   startPrometheusReceiver,
   stopAll,
   until,
+  untilEqual,
   values,
   writeLines,
 } from "./support.mjs";
@@ -39,7 +39,7 @@ test("an agent's samples arrive relabeled, with external labels", async (t) => {
   t.after(strobe.stop);
 
   await writeLines(strobe, ["m v=1,w=1", "m,site=own v=2"]);
-  await eventually(() => lines(prometheus, '{__name__=~"m_."}'), ["m_v{copy=a,site=a} 1", "m_v{copy=own,site=own} 2"]);
+  await untilEqual(() => lines(prometheus, '{__name__=~"m_."}'), ["m_v{copy=a,site=a} 1", "m_v{copy=own,site=own} 2"]);
   const [sent] = await until("3 rows have come", async () => {
     const found = await result(prometheus, "node_load1[5m]");
     return found[0]?.values.length >= 3 && found;
@@ -65,7 +65,7 @@ test("a reload adds outputs, a sample that Prometheus rejects costs only itself,
     strobe,
     sequence(100, (at) => `m,at=${at} v=2 ${Date.now() - (at === 40 ? 5 * 3_600_000 : 0)}`),
   );
-  await eventually(() => values(prometheus, "sum(m_v)"), [198]);
+  await untilEqual(() => values(prometheus, "sum(m_v)"), [198]);
   assert.deepEqual(await values(prometheus, "before_v"), []);
   await until("both are reported", async () => (await doctor(strobe)).match(/out of bounds|leads back/g)?.length === 2);
 });
@@ -80,7 +80,7 @@ test("a request that is too large is split, and only a line that fits in none is
     strobe,
     sequence(200, (at) => `m,at=${at === 70 ? "x".repeat(500) : at} v=1`),
   );
-  await eventually(() => sink.lines.length, 199);
+  await untilEqual(() => sink.lines.length, 199);
   await until("the loss is reported", async () => /HTTP status 413/.test(await doctor(strobe)));
 });
 
@@ -108,9 +108,9 @@ for (const isKept of [true, false]) {
     await strobe.kill("SIGKILL");
     sink.status = 204;
     await strobe.restart();
-    await eventually(() => sink.lines.filter((it) => it.startsWith("m_v")), [`m_v,a=b\\ c value=1.5 ${oldMs}000000`]);
+    await untilEqual(() => sink.lines.filter((it) => it.startsWith("m_v")), [`m_v,a=b\\ c value=1.5 ${oldMs}000000`]);
     assert.equal(sink.headers.authorization, "Token t");
-    await eventually(() => readdirSync(join(strobe.state, "forwarding")).length, 1);
+    await untilEqual(() => readdirSync(join(strobe.state, "forwarding")).length, 1);
   });
 }
 
@@ -135,7 +135,7 @@ test("a cluster federates each series once, and a drain waits for the outputs", 
     static_configs: [{ targets: [new URL(second.url).host] }],
   };
   const prometheus = await startPrometheus({ version: 2, config: () => ({ scrape_configs: [job] }) });
-  await eventually(() => lines(prometheus, 'm_v{site="a"}', {}, ["site"]), await lines(first, "m_v"));
+  await untilEqual(() => lines(prometheus, 'm_v{site="a"}', {}, ["site"]), await lines(first, "m_v"));
   assert.deepEqual(await values(prometheus, "max(timestamp(m_v))"), [atMs / 1000]);
 
   first.command("cluster", "drain", "2").catch(() => {});
@@ -143,8 +143,8 @@ test("a cluster federates each series once, and a drain waits for the outputs", 
     /"leaving":"output influxdb/.test(JSON.stringify(await first.get("cluster"))),
   );
   sink.status = 204;
-  await eventually(async () => (await first.get("cluster")).members.length, 1);
-  await eventually(() => sink.lines.filter((it) => it.startsWith("m_v")).length, 40);
+  await untilEqual(async () => (await first.get("cluster")).members.length, 1);
+  await untilEqual(() => sink.lines.filter((it) => it.startsWith("m_v")).length, 40);
 });
 
 test("a drain is refused while a remote-write receiver is down", async (t) => {

@@ -7,13 +7,13 @@ import { fileURLToPath } from "node:url";
 import {
   aggregatorFlag,
   doctor,
-  eventually,
   fileWith,
   lines,
   ownMetric,
   sequence,
   startBroker,
   stopAll,
+  untilEqual,
   writeLines,
 } from "./support.mjs";
 
@@ -31,7 +31,7 @@ test("a processor's lines are stored, and reach no processor again", async () =>
     }),
   ]);
   await writeLines(strobe, ["air,room=a\\ b celsius=100"]);
-  await eventually(
+  await untilEqual(
     () => lines(strobe, '{room="a b"}', {}, ["room"]),
     ["air_celsius{strobe_processor=copy} 100", "air_celsius{} 100", "air_fahrenheit{strobe_processor=f} 212"],
   );
@@ -61,7 +61,7 @@ test("programs that exit, hang or are missing hold up nothing, and end with the 
   );
   for (const round of [1, 2]) {
     await writeLines(strobe, [`one v=${round}`]);
-    await eventually(() => ownMetric(strobe, 'output_failures_total{output="plugin/once"}'), round);
+    await untilEqual(() => ownMetric(strobe, 'output_failures_total{output="plugin/once"}'), round);
   }
   assert.match(readFileSync(out, "utf8"), /^one_v value=1.0 \d{19}\none_v value=2.0 \d{19}\n$/);
   assert.match(strobe.output(), /plug-in once: done\./);

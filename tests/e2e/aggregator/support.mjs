@@ -43,7 +43,8 @@ export async function ownMetric(strobe, name) {
   return lines.reduce((sum, line) => sum + Number(line.split(" ").at(-1)), 0);
 }
 
-export async function eventually(probe, expected) {
+/** After a timeout, it fails with the difference. */
+export async function untilEqual(probe, expected) {
   await until("it is equal", async () => isDeepStrictEqual(await probe(), expected)).catch(async () =>
     assert.deepEqual(await probe(), expected),
   );

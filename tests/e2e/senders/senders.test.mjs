@@ -14,13 +14,13 @@ import { resourceFromAttributes } from "@opentelemetry/resources";
 import { BatchLogRecordProcessor, LoggerProvider } from "@opentelemetry/sdk-logs";
 import winston from "winston";
 import LokiTransport from "winston-loki";
-import { Program, temporaryDir } from "../../../viz/web/test/process-kit.mjs";
+import { Program, TimeoutError, temporaryDir, until } from "../../../viz/web/test/process-kit.mjs";
 import { startStrobe } from "../../../viz/web/test/strobe-kit.mjs";
 
 const HERE = fileURLToPath(new URL(".", import.meta.url));
 const SYSLOG_NG = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "strobe/syslog-ng");
 const LINES_MAX = 50_000;
-const ARRIVAL_TIMEOUT_MS = 20_000;
+const ARRIVAL_POLLING = { timeoutMs: 20_000, intervalMsMax: 500 };
 const DUPLICATE_WAIT_MS = 3_000;
 
 const dir = temporaryDir();
@@ -224,12 +224,15 @@ async function assertOrdersStoredOnce(folder, count) {
 
 /** Returns the entries once there are at least `count`. After a timeout, it returns those that have arrived. */
 async function waitForLines(query, count) {
-  const deadline = Date.now() + ARRIVAL_TIMEOUT_MS;
-  for (;;) {
-    const entries = await search(query);
-    if (entries.length >= count || Date.now() > deadline) return entries;
-    await sleep(500);
-  }
+  let entries;
+  const haveArrived = async () => {
+    entries = await search(query);
+    return entries.length >= count;
+  };
+  await until("the lines have arrived", haveArrived, ARRIVAL_POLLING).catch((error) => {
+    if (!(error instanceof TimeoutError)) throw error;
+  });
+  return entries;
 }
 
 /** Returns the last hour's entries. `fields` holds both labels and structured metadata. */

@@ -13,6 +13,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
 export const PATIENCE_MS = 60_000;
+const INTERVAL_MS_MIN = 100;
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const PROGRAMS = resolve(ROOT, process.env.STROBE_PROGRAMS ?? join(process.env.CARGO_TARGET_DIR ?? "target", "debug"));
 
@@ -60,7 +61,7 @@ export class Program {
     return output;
   }
 
-  /** As `until`, but fails with the program's output if it ends first. @type {typeof until} */
+  /** As `until`, but fails with the program's output if it ends first. */
   waitUntil = (what, probe) =>
     until(what, async () => {
       if (!this.isRunning) throw new Error(`${this.child.spawnfile} has ended: ${(await this.ended).output}`);
@@ -91,13 +92,22 @@ export const killAll = () => Promise.allSettled([...running].map((program) => pr
 /** @param {string} name One of Strobe's programs. */
 export const programPath = (name) => join(PROGRAMS, name);
 
-/** Returns what `probe` gives once that is truthy. @type {<T>(what: string, probe: () => T) => Promise<Awaited<T>>} */
-export async function until(what, probe) {
-  for (const end = Date.now() + PATIENCE_MS; Date.now() < end; await sleep(100)) {
+/** Tells a timeout of `until` from an error of its probe. */
+export class TimeoutError extends Error {}
+
+/**
+ * Returns what `probe` gives once that is truthy. The pause between probes doubles from 100 ms up to `intervalMsMax`.
+ * @type {<T>(what: string, probe: () => T, options?: { timeoutMs?: number, intervalMsMax?: number })
+ *   => Promise<Awaited<T>>}
+ */
+export async function until(what, probe, { timeoutMs = PATIENCE_MS, intervalMsMax = INTERVAL_MS_MIN } = {}) {
+  const deadlineMs = performance.now() + timeoutMs;
+  for (let intervalMs = INTERVAL_MS_MIN; ; intervalMs = Math.min(2 * intervalMs, intervalMsMax)) {
     const found = await probe();
     if (found) return found;
+    if (performance.now() > deadlineMs) throw new TimeoutError(`timed out waiting until ${what}`);
+    await sleep(intervalMs);
   }
-  throw new Error(`timed out waiting until ${what}`);
 }
 
 /** Returns a loopback address with a port that is free now. @param {"tcp" | "udp"} protocol */

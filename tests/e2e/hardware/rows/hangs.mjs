@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
+import { until } from "../../../../viz/web/test/process-kit.mjs";
 import { firing } from "../../drills/support/timeline.mjs";
 import { result, values } from "../../prometheus3/support/client.mjs";
 import { ALERT_S, bootHost, GUEST, startStrobe, untilStored } from "../support/host.mjs";
@@ -56,10 +57,8 @@ async function assertReadingsArrive(broker, machine) {
   for (const celsius of [50, 55]) {
     machine.bmc.set("CPU1 Temp", celsius);
     const startMs = Date.now();
-    while ((await values(broker, 'ipmi_temperature_celsius{name="CPU1 Temp"}'))[0] !== celsius) {
-      assert.ok(Date.now() - startMs < READING_S * 1000, `${celsius} °C has not arrived after ${READING_S} s`);
-      await sleep(2000);
-    }
+    const hasArrived = async () => (await values(broker, 'ipmi_temperature_celsius{name="CPU1 Temp"}'))[0] === celsius;
+    await until(`${celsius} °C has arrived`, hasArrived, { timeoutMs: READING_S * 1000, intervalMsMax: 2000 });
     delays.push(`${Math.round((Date.now() - startMs) / 1000)} s`);
   }
   return `after ${delays.join(" and ")}`;

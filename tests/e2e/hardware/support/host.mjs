@@ -1,11 +1,9 @@
 // Installs Strobe in the guest as its packages do, with the shipped units and configuration.
 
-import assert from "node:assert/strict";
 import { copyFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { programPath } from "../../../../viz/web/test/process-kit.mjs";
+import { programPath, until } from "../../../../viz/web/test/process-kit.mjs";
 import { system } from "../../drills/support/system.mjs";
 import { values } from "../../prometheus3/support/client.mjs";
 import { HOST_ADDRESS, Machine } from "./machine.mjs";
@@ -55,11 +53,8 @@ export async function startStrobe(installation, machine) {
 
 /** The installation's own wait is too short for a helper that reads once a minute. */
 export async function untilStored(broker, expression) {
-  const deadlineMs = Date.now() + ALERT_S * 1000;
-  while ((await values(broker, expression)).length === 0) {
-    assert.ok(Date.now() < deadlineMs, `${expression} was not stored`);
-    await sleep(2000);
-  }
+  const isStored = async () => (await values(broker, expression)).length > 0;
+  await until(`${expression} is stored`, isStored, { timeoutMs: ALERT_S * 1000, intervalMsMax: 2000 });
 }
 
 /** Returns the kernel's name for a drive, as in the label `device`. That of an NVMe drive is its controller's. */

@@ -7,8 +7,7 @@ import http from "node:http";
 import https from "node:https";
 import { dirname } from "node:path";
 import { text } from "node:stream/consumers";
-import { setTimeout as sleep } from "node:timers/promises";
-import { Program } from "../../../../viz/web/test/process-kit.mjs";
+import { Program, until } from "../../../../viz/web/test/process-kit.mjs";
 
 export const WORK = "/run/test";
 assert.equal(process.env.HOME, WORK, "this changes mounts and networks: run it with scripts/test-kubernetes");
@@ -43,15 +42,21 @@ export async function request(url, { body, ...options } = {}) {
   return { headers: response.headers, json: () => JSON.parse(content) };
 }
 
-/** Repeats `check` until it does not throw, and returns its result. */
+/** Repeats `check` until it does not throw, and returns its result. After a timeout, it throws the last error. */
 export async function eventually(check, timeoutSeconds = 60) {
-  const deadline = performance.now() + timeoutSeconds * 1000;
-  for (let pauseMs = 50; ; pauseMs = Math.min(2 * pauseMs, 1000)) {
+  let result;
+  let failure;
+  const passes = async () => {
     try {
-      return await check();
+      result = await check();
+      return true;
     } catch (error) {
-      if (performance.now() > deadline) throw error;
+      failure = error;
+      return false;
     }
-    await sleep(pauseMs);
-  }
+  };
+  await until("the check passes", passes, { timeoutMs: timeoutSeconds * 1000, intervalMsMax: 1000 }).catch(() => {
+    throw failure;
+  });
+  return result;
 }

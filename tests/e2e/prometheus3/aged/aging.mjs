@@ -7,14 +7,13 @@
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { sequence } from "../support/float-data.mjs";
 import { encode, postWrite, snappy } from "../support/remote-write.mjs";
-import { startBroker, startCluster, untilBalanced } from "../support/servers.mjs";
+import { startBroker, startCluster, until, untilBalanced } from "../support/servers.mjs";
 import { DAY_MS, daysAgo, END_MS, HOUR_MS, MINUTE_RETENTION_DAYS, RAW_RETENTION_DAYS } from "./timeline.mjs";
 
 /** Rolling up an era takes half a minute on an idle machine. */
-const PATIENCE_MS = 240_000;
+const POLLING = { timeoutMs: 240_000, intervalMsMax: 200 };
 /** So many instances reach every broker of a cluster. */
 const MARKER_INSTANCES = 48;
 
@@ -58,12 +57,12 @@ export function horizonOf(broker) {
 
 /** Sends a request. Like Prometheus, it retries while a broker of the cluster is not connected yet. */
 export async function send(server, body) {
-  const isAccepted = await poll(async () => {
+  const isAccepted = async () => {
     const response = await postWrite(server, body, 1, "snappy");
     assert.ok([204, 503].includes(response.status), response.body);
     return response.status === 204;
-  });
-  assert.ok(isAccepted, "a write gets only status 503");
+  };
+  await until("a write gets status 204 instead of 503", isAccepted, POLLING);
 }
 
 /** Returns a request that gives every broker a sample at `atMs`, so that its files end there. */
@@ -95,17 +94,10 @@ async function writeFiles(brokers, level, write) {
 }
 
 async function waitForStores(brokers, what, isReady) {
-  if (await poll(() => brokers.every(isReady))) return;
-  const stores = brokers.map((broker) => `${JSON.stringify(horizonOf(broker))} ${segmentNames(broker)}`);
-  assert.fail(`timed out waiting until ${what}:\n${stores.join("\n")}`);
-}
-
-/** Returns whether `probe` came true in time. */
-async function poll(probe) {
-  for (const endMs = Date.now() + PATIENCE_MS; Date.now() < endMs; await sleep(200)) {
-    if (await probe()) return true;
-  }
-  return false;
+  await until(what, () => brokers.every(isReady), POLLING).catch((error) => {
+    const stores = brokers.map((broker) => `${JSON.stringify(horizonOf(broker))} ${segmentNames(broker)}`);
+    assert.fail(`${error.message}:\n${stores.join("\n")}`);
+  });
 }
 
 const segmentNames = (broker) => readdirSync(join(broker.state, "store/segments"));
