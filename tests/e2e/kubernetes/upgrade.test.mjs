@@ -36,8 +36,11 @@ test("every broker scrapes some target", async () => {
 test("the first installation logs no error", async () => {
   // The query loop also needs samples of this age.
   await sleep(35_000);
-  const pods = [...podsOf("broker"), ...podsOf("agent")];
-  const lines = pods.flatMap(({ metadata }) => kubectl("logs", metadata.name).split("\n"));
+  const brokers = podsOf("broker");
+  const agents = podsOf("agent");
+  assert.ok(brokers.length > 0, "no broker pod is found");
+  assert.ok(agents.length > 0, "no agent pod is found");
+  const lines = [...brokers, ...agents].flatMap(({ metadata }) => kubectl("logs", metadata.name).split("\n"));
   assert.deepEqual(
     lines.filter((line) => /\berror\b/i.test(line.slice(0, 50))),
     [],
@@ -46,6 +49,7 @@ test("the first installation logs no error", async () => {
 
 test("every query during a helm upgrade is whole", async (t) => {
   const before = podsOf("broker").map(({ status }) => status.podIP);
+  assert.ok(before.length > 0, "no broker pod is found");
   const podAnnotations = { upgraded: "yes" };
   const loop = await queryDuring(() =>
     helm("upgrade", { scrape, broker: { ...brokerValues, podAnnotations }, agent: { podAnnotations } }),

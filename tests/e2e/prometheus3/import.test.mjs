@@ -88,6 +88,7 @@ function copyOf(dir) {
 /** Returns the floats by series, for an exact comparison. Go and Rust may print the same float differently. */
 async function rawSamples(server, when) {
   const series = await result(server, `${FLOATS}[1h]`, when);
+  assert.ok(series.length > 0, `${server.url} has no floats`);
   return new Map(
     series.map((it) => [String(Object.entries(it.metric).sort()), it.values.flat().map(Number).join(" ")]),
   );

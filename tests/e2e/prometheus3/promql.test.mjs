@@ -50,6 +50,8 @@ test("responses equal those of Prometheus 3", async (t) => {
 for (const [expression, equivalent] of Object.entries(NEWER_QUERIES)) {
   test(`${expression} equals its older equivalent`, async () => {
     const when = range(minute(5), minute(50), 60_000);
-    assert.deepEqual(await result(strobe, expression, when), await result(prometheus, equivalent, when));
+    const expected = await result(prometheus, equivalent, when);
+    assert.ok(expected.length > 0, "Prometheus has no result");
+    assert.deepEqual(await result(strobe, expression, when), expected);
   });
 }

@@ -87,7 +87,10 @@ for (const [index, { name, tiers }] of SETUPS.entries()) {
       t.diagnostic(`Prometheus has ${total("expectedCount")} points, and ${total("exactCount")} must be exact`);
       assertNone("missing");
     });
-    test("steps that read only raw samples equal those of Prometheus", () => assertNone("unequal"));
+    test("steps that read only raw samples equal those of Prometheus", () => {
+      assert.ok(AGED_QUERY || verdicts.some(({ exactCount }) => exactCount > 0), "no step reads only raw samples");
+      assertNone("unequal");
+    });
     test("no response has an error or a warning", () => assertNone("warnings"));
     test("infos mention rollups if and only if a step reads them", () => assertNone("wrongInfos"));
     test("a maximum is never too low, and a minimum never too high", () => assertNone("onWrongSide"));
