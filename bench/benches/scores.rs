@@ -12,6 +12,7 @@ use std::f64::consts::TAU;
 use std::hint::black_box;
 use std::time::Instant;
 use strobe_agent::score::{AnomalyScorer, BriefScorer};
+use strobe_wire::random::SeededRandom;
 
 fn main() {
     println!("area under the precision-recall curve");
@@ -124,7 +125,7 @@ impl Fault {
 /// A column's values and which of them are part of a fault. Four kinds of columns: a daily wave
 /// with noise, a flat one with noise, bursts, and a slowly wandering one.
 fn column_with(column: u32, step_s: f64, fault: Option<Fault>) -> (Vec<f64>, Vec<bool>) {
-    let mut noise = Noise::of(u64::from(column) + 1);
+    let mut noise = SeededRandom::new(u64::from(column) + 1);
     let (mut values, mut labels) = (Vec::new(), Vec::new());
     let (mut wander, mut stuck) = (0.0, None);
     for n in 0..SAMPLES {
@@ -133,7 +134,7 @@ fn column_with(column: u32, step_s: f64, fault: Option<Fault>) -> (Vec<f64>, Vec
         let wave = if kind == 0 { 50.0 - 30.0 * (of_day * TAU).cos() } else { 50.0 };
         wander = 0.999 * wander + 0.05 * noise.normal();
         let (rest, spread) = match kind {
-            2 => (0.5 / (noise.even() + 0.02), 3.0),
+            2 => (0.5 / (noise.fraction() + 0.02), 3.0),
             3 => (wander + 0.3 * noise.normal(), 1.0),
             _ => (noise.normal(), 1.0),
         };
@@ -161,8 +162,8 @@ fn all_scores(values: &[f64], step_s: f64, seed: u32) -> [Vec<f64>; 4] {
     let full = values.iter().enumerate();
     let full = full.map(|(at, value)| scorer.score(at_s(at, step_s), *value)).collect();
     let brief = values.iter().map(|value| brief.score(*value)).collect();
-    let mut chance = Noise::of(u64::from(seed) + 99);
-    [full, brief, z_scores(values), values.iter().map(|_| chance.even()).collect()]
+    let mut chance = SeededRandom::new(u64::from(seed) + 99);
+    [full, brief, z_scores(values), values.iter().map(|_| chance.fraction()).collect()]
 }
 
 /// Distance from the mean of the last 300 samples in standard deviations, scaled so that one in
@@ -204,26 +205,6 @@ fn average_precision(scores: &[f64], labels: &[bool]) -> f64 {
 #[expect(clippy::cast_precision_loss, reason = "a few hundred thousand samples")]
 fn at_s(at: usize, step_s: f64) -> f64 {
     T0_S + at as f64 * step_s
-}
-
-/// xorshift; the same numbers for a seed everywhere.
-struct Noise(u64);
-
-impl Noise {
-    fn of(seed: u64) -> Self {
-        Self(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15))
-    }
-
-    fn even(&mut self) -> f64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        f64::from(u32::try_from(self.0 >> 32).unwrap_or(0)) / f64::from(u32::MAX)
-    }
-
-    fn normal(&mut self) -> f64 {
-        (0..12).map(|_| self.even()).sum::<f64>() - 6.0
-    }
 }
 
 const STEPS: [(&str, f64); 3] = [("1 s", 1.0), ("1 min", 60.0), ("5 min", 300.0)];

@@ -9,6 +9,7 @@ use strobe_store::{OpenedStore, ScanBuffers, ScanLimits, StoreConfig, TimeRange}
 use strobe_wire::frame::{FrameHeader, FrameKind, RowPayload, seal_row};
 use strobe_wire::ids::{BootId, HostId, Seq};
 use strobe_wire::limits::FRAME_BYTES_MAX;
+use strobe_wire::random::SeededRandom;
 use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
 
 const T0: i64 = 1_699_999_200_000;
@@ -37,16 +38,13 @@ fn fill(dir: &Path) {
     };
     let schema = Schema { section: "s".into(), columns: (0..COLUMNS).map(column).collect() };
     writer.schema(&schema).unwrap();
-    let mut random = 1_u64;
+    let mut random = SeededRandom::new(1);
     let mut values = [0; COLUMNS];
     let mut slot = [0; FRAME_BYTES_MAX];
     for second in 0..SECONDS {
         for host in 1..=HOSTS {
             for value in &mut values {
-                random ^= random << 13;
-                random ^= random >> 7;
-                random ^= random << 17;
-                *value = random >> 2;
+                *value = random.bits() >> 2;
             }
             let header = FrameHeader {
                 kind: FrameKind::Row,

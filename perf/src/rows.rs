@@ -12,6 +12,7 @@ use strobe_wire::frame::{FrameHeader, FrameKind, RowPayload, seal_row};
 use strobe_wire::ids::{BootId, HostId, SchemaId, Seq};
 use strobe_wire::limits::{FRAME_BYTES_MAX, SECTION_COLUMNS_MAX};
 use strobe_wire::message::frame_prefix;
+use strobe_wire::random::SeededRandom;
 use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
 
 #[expect(deprecated, reason = "it was released at this path")]
@@ -116,7 +117,7 @@ pub struct HostValues {
     model: Arc<HostModel>,
     /// The values of all sections, one after the other.
     pub(crate) values: Vec<u64>,
-    random: u64,
+    random: SeededRandom,
     /// How fast this host's counters rise, in percent of the usual.
     pace: u64,
 }
@@ -125,12 +126,16 @@ impl HostValues {
     /// Creates a host whose values and pace follow from `seed`.
     #[must_use]
     pub fn new(model: Arc<HostModel>, seed: u64) -> Self {
-        let mut new =
-            Self { values: vec![0; model.motions.len()], model, random: seed | 1, pace: 0 };
-        new.pace = 20 + new.random() % 180;
+        let mut new = Self {
+            values: vec![0; model.motions.len()],
+            model,
+            random: SeededRandom::from_state(seed | 1),
+            pace: 0,
+        };
+        new.pace = 20 + new.random.bits() % 180;
 
         for index in 0..new.values.len() {
-            let random = new.random();
+            let random = new.random.bits();
             new.values[index] = match new.model.motions[index] {
                 ColumnMotion::Still => [0, 0, 1, 4096 * (random % 1_000_000)][index % 4],
                 ColumnMotion::Rate(rate) => random % (rate * 1_000_000).max(1),
@@ -147,7 +152,7 @@ impl HostValues {
     /// Advances all values by one interval, to the time `wall_ns`.
     pub fn tick(&mut self, wall_ns: i64) {
         for index in 0..self.values.len() {
-            let random = self.random();
+            let random = self.random.bits();
             // One random number decides both whether the value moves, and how far.
             let (chance, distance) = (random >> 40, random & 0xffff_ffff);
             let value = &mut self.values[index];
@@ -181,13 +186,6 @@ impl HostValues {
     /// Each section's values, in order.
     pub fn sections(&self) -> impl Iterator<Item = &[u64]> {
         self.model.sections(&self.values)
-    }
-
-    fn random(&mut self) -> u64 {
-        self.random ^= self.random << 13;
-        self.random ^= self.random >> 7;
-        self.random ^= self.random << 17;
-        self.random
     }
 }
 

@@ -16,6 +16,7 @@ use std::net::{SocketAddr, UdpSocket};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
+use strobe_wire::random::SeededRandom;
 
 /// Ends with the test.
 #[derive(Debug)]
@@ -63,7 +64,7 @@ struct State {
     special: BTreeMap<(SocketAddr, Way), Weather>,
     /// Whether the target's answers are lost, for clients without other weather.
     cuts_replies: bool,
-    random: u64,
+    random: SeededRandom,
     /// When the narrow line has let all through that it took.
     free: BTreeMap<Way, Instant>,
     /// The next one due is on top.
@@ -110,7 +111,7 @@ impl Relay {
             weather: Weather::FINE,
             special: BTreeMap::new(),
             cuts_replies: false,
-            random: seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1,
+            random: SeededRandom::new(seed),
             free: BTreeMap::new(),
             post: BinaryHeap::new(),
             number: 0,
@@ -202,7 +203,7 @@ impl Line {
         let usual =
             if state.cuts_replies && way == Way::Back { Weather::CUT } else { state.weather };
         let weather = *state.special.get(&(client, way)).unwrap_or(&usual);
-        if state.draw() % 1000 < u64::from(weather.lost) {
+        if state.random.below(1000_u64) < u64::from(weather.lost) {
             return;
         }
         let mut due = crate::now() + weather.delay;
@@ -214,10 +215,10 @@ impl Line {
             due = free + Duration::from_micros(us);
             state.free.insert(way, due);
         }
-        let copies = 1 + u64::from(state.draw() % 1000 < u64::from(weather.twice));
+        let copies = 1 + u64::from(state.random.below(1000_u64) < u64::from(weather.twice));
         for _ in 0..copies {
             let jitter_us = u64::try_from(weather.jitter.as_micros()).unwrap_or(u64::MAX);
-            let late = Duration::from_micros(state.draw() % jitter_us.saturating_add(1).max(1));
+            let late = Duration::from_micros(state.random.below(jitter_us.saturating_add(1)));
             state.number += 1;
             let (number, to) = (state.number, (way == Way::Back).then_some(client));
             let (by, bytes) = (Arc::clone(by), bytes.to_vec());
@@ -225,16 +226,6 @@ impl Line {
         }
         drop(state);
         self.posted.notify_one();
-    }
-}
-
-impl State {
-    /// xorshift64.
-    fn draw(&mut self) -> u64 {
-        self.random ^= self.random << 13;
-        self.random ^= self.random >> 7;
-        self.random ^= self.random << 17;
-        self.random >> 11
     }
 }
 

@@ -15,6 +15,7 @@ extern crate self as libfuzzer_sys;
 
 use std::path::Path;
 use strobe_test_support::few_or_all;
+use strobe_wire::random::SeededRandom;
 
 mod as_function {
     macro_rules! fuzz_target {
@@ -83,7 +84,7 @@ fn every_target_takes_its_seeds_and_what_is_made_of_them() {
         for seed in &seeds {
             target(seed);
         }
-        let mut random = Random(0x5EED);
+        let mut random = SeededRandom::new(0x5EED);
         for _ in 0..inputs.unwrap_or_else(|| few_or_all(30, 300)) {
             target(&changed(&seeds, &mut random));
         }
@@ -107,31 +108,17 @@ fn seeds(name: &str) -> Vec<Vec<u8>> {
 }
 
 /// The beginning of one seed and the end of another, with a few bytes that are others.
-fn changed(seeds: &[Vec<u8>], random: &mut Random) -> Vec<u8> {
-    let [first, second] = [0, 1].map(|_| &seeds[random.below(seeds.len())]);
-    let cut = random.below(first.len() + 1);
-    let from = if random.below(4) == 0 { random.below(second.len() + 1) } else { cut };
+fn changed(seeds: &[Vec<u8>], random: &mut SeededRandom) -> Vec<u8> {
+    let [first, second] = [0, 1].map(|_| &seeds[random.index(seeds.len())]);
+    let cut = random.index(first.len() + 1);
+    let from = if random.index(4) == 0 { random.index(second.len() + 1) } else { cut };
     let mut bytes = first[..cut].to_vec();
     bytes.extend_from_slice(second.get(from..).unwrap_or_default());
-    for _ in 0..random.below(8) {
+    for _ in 0..random.index(8) {
         if !bytes.is_empty() {
-            let at = random.below(bytes.len());
-            bytes[at] = u8::try_from(random.below(256)).expect("below 256");
+            let at = random.index(bytes.len());
+            bytes[at] = random.byte();
         }
     }
     bytes
-}
-
-/// `SplitMix64`.
-struct Random(u64);
-
-impl Random {
-    fn below(&mut self, bound: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        let bound = u64::try_from(bound).expect("64 bits");
-        usize::try_from((mixed ^ (mixed >> 31)) % bound).expect("below a usize")
-    }
 }

@@ -1,6 +1,7 @@
 //! Exponential back-off with jitter. The wait doubles up to a bound and half of it is random, so that a
 //! fleet that lost its broker does not reconnect all at once.
 
+use crate::random::SeededRandom;
 use std::time::Duration;
 
 /// The waits between attempts.
@@ -9,28 +10,41 @@ pub struct BackOff {
     min: Duration,
     max: Duration,
     failures: u32,
-    random: u64,
+    random: SeededRandom,
 }
 
 impl BackOff {
     /// Creates a back-off that grows from `min` to `max`. `seed` should differ between hosts.
     #[must_use]
     pub fn new(min: Duration, max: Duration, seed: u64) -> Self {
-        // The state must not be 0, which xorshift never leaves.
-        Self { min, max, failures: 0, random: seed | 1 }
+        Self { min, max, failures: 0, random: SeededRandom::from_state(seed | 1) }
+    }
+
+    /// Creates a back-off for [`Self::failed_evenly`], where there is no fleet that could retry in step.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn even(min: Duration, max: Duration) -> Self {
+        Self::new(min, max, 0)
     }
 
     /// Records a failed attempt and returns the wait before the next.
     pub fn failed(&mut self) -> Duration {
+        let whole = self.failed_evenly();
+        whole / 2 + (whole / 2).mul_f64(self.random.fraction())
+    }
+
+    /// Like [`Self::failed`], without the jitter.
+    #[doc(hidden)]
+    pub fn failed_evenly(&mut self) -> Duration {
         // The exponent is capped so that the shift cannot overflow in a long outage.
         let whole = self.min.saturating_mul(1 << self.failures.min(16)).min(self.max);
         self.failures = self.failures.saturating_add(1);
-        whole / 2 + (whole / 2).mul_f64(self.fraction())
+        whole
     }
 
     /// Returns a random wait of up to `most`, so that a redirected fleet does not arrive all at once.
     pub fn spread(&mut self, most: Duration) -> Duration {
-        most.mul_f64(self.fraction())
+        most.mul_f64(self.random.fraction())
     }
 
     /// Records a successful attempt, which resets the wait to its minimum.
@@ -42,14 +56,6 @@ impl BackOff {
     #[must_use]
     pub fn failures(&self) -> u32 {
         self.failures
-    }
-
-    /// Draws a number from 0.0 to 1.0 (xorshift64).
-    fn fraction(&mut self) -> f64 {
-        self.random ^= self.random << 13;
-        self.random ^= self.random >> 7;
-        self.random ^= self.random << 17;
-        f64::from(u32::try_from(self.random >> 32).unwrap_or(0)) / f64::from(u32::MAX)
     }
 }
 

@@ -260,12 +260,11 @@ mod tests {
         assert_eq!(check(good, 9999, 1), None);
         assert_eq!(check(&good[..good.len() - 1], 3, 1), None);
         assert_eq!(check(&[0xff; 200], 3, 1), None);
-        let mut seed = 1_u64;
+        let mut random = crate::random::SeededRandom::new(1);
         for _ in 0..20_000 {
             let mut bytes = [0; 64];
             for byte in &mut bytes {
-                seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-                *byte = seed.to_le_bytes()[6] & if seed.is_multiple_of(3) { 0xff } else { 0x0f };
+                *byte = random.byte() & if random.one_in(3) { 0xff } else { 0x0f };
             }
             let _ = check(&bytes, 1 + usize::from(bytes[0]) % 128, 5);
         }

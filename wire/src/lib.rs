@@ -34,6 +34,8 @@ pub mod networks;
 pub mod pki;
 pub mod program;
 #[doc(hidden)]
+pub mod random;
+#[doc(hidden)]
 pub mod replace;
 pub mod schema;
 pub mod score;

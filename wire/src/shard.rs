@@ -273,21 +273,15 @@ mod tests {
     /// Joins, leaves and crashes in any order, several at once.
     #[test]
     fn any_history_is_within_the_bounds() {
-        let mut random = 0x9e37_79b9_7f4a_7c15_u64;
-        let mut die = |below: u64| {
-            random ^= random << 13;
-            random ^= random >> 7;
-            random ^= random << 17;
-            (random >> 16) % below
-        };
+        let mut random = crate::random::SeededRandom::new(1);
         let (mut owners, mut live, mut next) = (ShardOwners::none(), brokers([1]), 2);
         for _ in 0..600 {
-            for _ in 0..=die(3) {
-                if live.len() < 2 || die(2) == 0 {
+            for _ in 0..=random.index(3) {
+                if live.len() < 2 || random.one_in(2) {
                     live.push(BrokerId(next));
                     next += 1;
                 } else {
-                    live.swap_remove(usize::try_from(die(live.len() as u64)).unwrap());
+                    live.swap_remove(random.index(live.len()));
                 }
             }
             let mut another_order = live.clone();

@@ -1,26 +1,7 @@
 //! What must not be an alarm, and what must.
 
 use super::*;
-
-/// Noise from a seed, about normal.
-struct Noise(u64);
-
-impl Noise {
-    fn of(seed: u64) -> Self {
-        Self(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15))
-    }
-
-    fn even(&mut self) -> f64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        f64::from(u32::try_from(self.0 >> 32).unwrap()) / f64::from(u32::MAX)
-    }
-
-    fn normal(&mut self) -> f64 {
-        (0..12).map(|_| self.even()).sum::<f64>() - 6.0
-    }
-}
+use strobe_wire::random::SeededRandom;
 
 /// The scores of `samples` values, one a second, from 2026-11-21 00:00 UTC.
 fn scores(samples: u32, mut value: impl FnMut(u32) -> f64) -> Vec<f64> {
@@ -39,26 +20,26 @@ fn highest(scores: &[f64]) -> f64 {
 #[test]
 fn noise_alarms_as_seldom_as_the_score_says() {
     for seed in 1..=5 {
-        let mut noise = Noise::of(seed);
+        let mut noise = SeededRandom::new(seed);
         let normal = scores(50_000, |_| 50.0 + noise.normal());
         // One in 10,000 would be 5; six kinds of evidence and an estimated tail are given slack.
         assert!(alarms(&normal) <= 25, "{} alarms", alarms(&normal));
-        let bursts = scores(50_000, |_| 1.0 / (noise.even() + 1e-4));
+        let bursts = scores(50_000, |_| 1.0 / (noise.fraction() + 1e-4));
         assert!(alarms(&bursts) <= 50, "{} alarms of bursts", alarms(&bursts));
     }
 }
 
 #[test]
 fn the_threshold_is_reached_as_often_whatever_a_column_is_like() {
-    let check = |what: &str, value: &dyn Fn(u32, &mut Noise) -> f64| {
-        let mut noise = Noise::of(1);
+    let check = |what: &str, value: &dyn Fn(u32, &mut SeededRandom) -> f64| {
+        let mut noise = SeededRandom::new(1);
         let found = alarms(&scores(400_000, |n| value(n, &mut noise))[200_000..]);
         // One in 10,000 would be 20.
         assert!((10..=40).contains(&found), "{found} alarms of {what}");
     };
     check("normal noise", &|_, noise| 50.0 + noise.normal());
-    check("bursts", &|_, noise| 1.0 / (noise.even() + 1e-4));
-    check("rare events", &|_, noise| f64::from(noise.even() < 0.01));
+    check("bursts", &|_, noise| 1.0 / (noise.fraction() + 1e-4));
+    check("rare events", &|_, noise| f64::from(noise.fraction() < 0.01));
     check("an hourly job", &|n, noise| 10.0 + noise.normal() + 100.0 * f64::from(n % 3600 < 60));
 }
 
@@ -66,7 +47,7 @@ fn the_threshold_is_reached_as_often_whatever_a_column_is_like() {
 fn a_start_is_quiet() {
     let mut loud = 0;
     for seed in 1..=100 {
-        let mut noise = Noise::of(seed);
+        let mut noise = SeededRandom::new(seed);
         loud += alarms(&scores(300, |_| 50.0 + noise.normal()));
     }
     assert!(loud <= 10, "{loud} alarms in the first 300 samples of 100 columns");
@@ -75,7 +56,7 @@ fn a_start_is_quiet() {
 #[test]
 fn faults_are_found() {
     let check = |what: &str, fault: &dyn Fn(u32, f64) -> f64| {
-        let mut noise = Noise(42);
+        let mut noise = SeededRandom::new(42);
         let found = scores(10_000, |n| {
             let usual = 50.0 + noise.normal();
             if n < 9_000 { usual } else { fault(n - 9_000, usual) }
@@ -106,7 +87,7 @@ fn a_flat_column_takes_wiggles_for_what_they_are() {
 #[test]
 fn gaps_missing_values_and_clock_steps_are_no_alarms() {
     for step_s in [3600.0, -3600.0, 86_400.0, -86_400.0] {
-        let (mut scorer, mut noise, mut loud) = (AnomalyScorer::default(), Noise(7), 0);
+        let (mut scorer, mut noise, mut loud) = (AnomalyScorer::default(), SeededRandom::new(7), 0);
         for n in 0..20_000_u32 {
             let stepped = if n < 10_000 { 0.0 } else { step_s };
             let value = if n.is_multiple_of(50) { f64::NAN } else { 50.0 + noise.normal() };
@@ -121,7 +102,7 @@ fn gaps_missing_values_and_clock_steps_are_no_alarms() {
 fn a_busy_night_is_found_where_days_are_busy() {
     // Ten days at 5 min; nights are quiet but for the last, which goes on as its day was: nothing
     // jumps, and no value is one that days do not have.
-    let (mut scorer, mut noise) = (AnomalyScorer::default(), Noise::of(3));
+    let (mut scorer, mut noise) = (AnomalyScorer::default(), SeededRandom::new(3));
     let (mut usual, mut odd) = (0.0_f64, 0.0_f64);
     for n in 0..10 * 288_u32 {
         let busy = (96..240).contains(&(n % 288)) || 9 * 288 + 240 <= n;
@@ -138,7 +119,7 @@ fn a_busy_night_is_found_where_days_are_busy() {
 
 #[test]
 fn what_moved_during_a_gap_is_no_jump() {
-    let (mut scorer, mut noise) = (AnomalyScorer::default(), Noise::of(9));
+    let (mut scorer, mut noise) = (AnomalyScorer::default(), SeededRandom::new(9));
     // Up for 50 samples, down for 50.
     for n in 0..20_000_u32 {
         let wave = 2.0 * f64::from((n % 100).min(100 - n % 100));

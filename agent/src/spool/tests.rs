@@ -1,10 +1,10 @@
 //! The spool against disks of every kind.
 
+mod damage;
 mod dense;
-mod dice;
 
 use super::*;
-use dice::Dice;
+use damage::spoil;
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 use std::fs;
@@ -18,6 +18,7 @@ use strobe_test_support::few_or_all;
 use strobe_wire::frame::{FrameKind, FramePayload, RowPayload};
 use strobe_wire::ids::Seq;
 use strobe_wire::limits::FRAME_BYTES_MAX;
+use strobe_wire::random::SeededRandom;
 use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
 
 /// A directory of its own, in memory where that is possible, removed at the end.
@@ -362,19 +363,19 @@ fn broken_spools_start_and_lose_what_was_hit() {
         .map(|path| (path.clone(), fs::read(path).unwrap()))
         .collect();
     assert!(5 <= files.len(), "{}", files.len());
-    let mut dice = Dice(0x2545_f491_4f6c_dd1d);
+    let mut random = SeededRandom::new(1);
     let mut hits = 0;
     let turns = few_or_all(1_500, 10_000);
     for turn in 0..turns {
         let _ = fs::remove_dir_all(&config.dir);
         let _ = fs::remove_dir_all(config.dir.with_extension("aside"));
         fs::create_dir_all(&config.dir).unwrap();
-        let victim = dice.below(files.len());
+        let victim = random.index(files.len());
         let mut touched = Vec::new();
         for (index, (path, bytes)) in files.iter().enumerate() {
             let mut bytes = bytes.clone();
             if index == victim && !bytes.is_empty() {
-                touched = dice.spoil(&mut bytes, turn % 3);
+                touched = spoil(&mut random, &mut bytes, turn % 3);
             }
             fs::write(path, bytes).unwrap();
         }

@@ -4,9 +4,10 @@
 
 use super::grid::ComparisonGrid;
 use super::ranking::{ChangeRanking, GridSeries, RankedChange, SeriesPresence};
-use super::test_fleet::{ModelSeries, NoiseKind, SeededRandom, model_host};
+use super::test_fleet::{ModelSeries, NoiseKind, model_host};
 use std::collections::BTreeMap;
 use strobe_test_support::few_or_all;
+use strobe_wire::random::SeededRandom;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum FaultKind {
@@ -126,7 +127,7 @@ fn many_changed_metrics_take_bounded_memory_and_the_best_stays() {
 
 /// Returns whether the fault was found among the series of its host, and among those of the fleet.
 fn trial(seed: u64, kind: FaultKind, factor: f64) -> [bool; 2] {
-    let random = &mut SeededRandom(seed);
+    let random = &mut SeededRandom::new(seed);
     let mut hosts = Vec::from_iter((0..HOST_COUNT).map(|_| model_host(random, grid())));
     let suits = |series: &&mut ModelSeries| match series.noise {
         NoiseKind::Idle => kind == FaultKind::ErrorsBegin,
@@ -134,7 +135,7 @@ fn trial(seed: u64, kind: FaultKind, factor: f64) -> [bool; 2] {
         _ => kind != FaultKind::ErrorsBegin,
     };
     let mut candidates = Vec::from_iter(hosts[0].iter_mut().filter(suits));
-    let faulty = candidates.swap_remove(random.below(candidates.len()));
+    let faulty = candidates.swap_remove(random.index(candidates.len()));
     plant(random, faulty, kind, factor);
     let metric = faulty.metric.clone();
     let device = faulty.device.to_string();
@@ -202,11 +203,11 @@ fn a_neighbour_with_many_threads_comes_before_its_victim() {
 
 /// The selection is not exact: the fault begins up to 4 steps before it or 7 after its start, and may end early.
 fn plant(random: &mut SeededRandom, series: &mut ModelSeries, kind: FaultKind, factor: f64) {
-    let start = grid().baseline_count - 4 + random.below(12);
+    let start = grid().baseline_count - 4 + random.index(12);
     let end = match kind {
-        FaultKind::Spike => start.max(grid().baseline_count) + 3 + random.below(3),
+        FaultKind::Spike => start.max(grid().baseline_count) + 3 + random.index(3),
         FaultKind::Appears | FaultKind::Vanishes | FaultKind::Ramp => grid().count(),
-        _ => grid().count() - random.below(6),
+        _ => grid().count() - random.index(6),
     };
 
     if kind == FaultKind::Appears {
@@ -219,7 +220,7 @@ fn plant(random: &mut SeededRandom, series: &mut ModelSeries, kind: FaultKind, f
             FaultKind::Ramp => {
                 *value * (1.0 + (factor - 1.0) * (at + 1) as f64 / (end - start) as f64)
             }
-            FaultKind::ErrorsBegin => series.level * random.below(4) as f64,
+            FaultKind::ErrorsBegin => series.level * random.index(4) as f64,
             FaultKind::Appears => *value,
             FaultKind::Vanishes => f64::NAN,
         };

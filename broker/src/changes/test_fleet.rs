@@ -2,9 +2,7 @@
 
 use super::grid::ComparisonGrid;
 use super::ranking::GridSeries;
-
-/// SplitMix64.
-pub(super) struct SeededRandom(pub(super) u64);
+use strobe_wire::random::SeededRandom;
 
 /// How a series behaves when nothing is wrong.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -35,41 +33,22 @@ pub(super) struct ModelSeries {
     shape_seed: u64,
 }
 
-impl SeededRandom {
-    pub(super) fn unit(&mut self) -> f64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        ((mixed ^ (mixed >> 31)) >> 11) as f64 / (1_u64 << 53) as f64
-    }
-
-    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "below `count`")]
-    pub(super) fn below(&mut self, count: usize) -> usize {
-        (self.unit() * count as f64) as usize
-    }
-
-    /// About normal, with a deviation of 1.
-    fn normal(&mut self) -> f64 {
-        (self.unit() + self.unit() + self.unit() - 1.5) * 2.0
-    }
-}
-
 /// Returns about 450 series: 30 subsystems with 6 metrics, each for 1 to 4 devices.
 pub(super) fn model_host(random: &mut SeededRandom, grid: ComparisonGrid) -> Vec<ModelSeries> {
     let mut all = Vec::new();
     for subsystem in 0..30_u8 {
-        let device_count = 1 + random.below(4);
+        let device_count = 1 + random.index(4);
         let interval_steps = if subsystem % 5 == 0 { 3 } else { 1 };
         let name =
             format!("{}{}", char::from(b'a' + subsystem / 6), char::from(b'a' + subsystem % 6));
 
         for number in 0..6 {
-            let noise = NOISE_MIX[random.below(NOISE_MIX.len())];
+            let noise = NOISE_MIX[random.index(NOISE_MIX.len())];
             let is_counter = number % 2 == 0;
             let metric = format!("app_{name}_m{number}{}", if is_counter { "_total" } else { "" });
             for device in 0..device_count {
-                let level = 10_f64.powf(random.unit() * 6.0);
-                let shape_seed = random.below(1 << 50) as u64;
+                let level = 10_f64.powf(random.fraction() * 6.0);
+                let shape_seed = random.bits();
                 let values =
                     noise_values(shape_seed, noise, grid, (0..grid.count()).map(|at| at as f64));
                 let values = values.iter().map(|value| value * level).collect();
@@ -97,29 +76,30 @@ fn noise_values(
     grid: ComparisonGrid,
     steps: impl Iterator<Item = f64>,
 ) -> Vec<f64> {
-    let random = &mut SeededRandom(seed);
-    let jitter = 0.02 + 0.2 * random.unit();
-    let period = 12 + random.below(240);
-    let phase = random.below(period) as f64;
-    let job_steps = (1 + random.below(period / 6)) as f64;
-    let height = 1.0 + 9.0 * random.unit();
-    let slope = (random.unit() - 0.4) * 0.008;
-    let birth = random.below(grid.count()) as f64;
-    let life = birth..birth + (5 + random.below(80)) as f64;
+    let random = &mut SeededRandom::new(seed);
+    let jitter = 0.02 + 0.2 * random.fraction();
+    let period = 12 + random.index(240);
+    let phase = random.index(period) as f64;
+    let job_steps = (1 + random.index(period / 6)) as f64;
+    let height = 1.0 + 9.0 * random.fraction();
+    let slope = (random.fraction() - 0.4) * 0.008;
+    let birth = random.index(grid.count()) as f64;
+    let life = birth..birth + (5 + random.index(80)) as f64;
 
     // The time before the grid has the same shape, but noise of its own.
     let mut steps = steps.peekable();
-    random.0 ^= steps.peek().map_or(0, |first| first.to_bits());
+    *random = SeededRandom::new(seed ^ steps.peek().map_or(0, |first| first.to_bits()));
 
     let mut walk = 1.0;
     let mut burst = 0.0;
     let value = |at: f64| {
         walk *= 1.0 + 0.02 * random.normal();
-        burst = burst * 0.5 + if random.unit() < 0.02 { random.unit().powf(-0.7) } else { 0.0 };
+        burst =
+            burst * 0.5 + if random.fraction() < 0.02 { random.fraction().powf(-0.7) } else { 0.0 };
         let in_period = (at + phase).rem_euclid(period as f64);
         let shape = match noise {
             NoiseKind::Constant => return 1.0,
-            NoiseKind::Idle => return f64::from(random.unit() < 0.002),
+            NoiseKind::Idle => return f64::from(random.fraction() < 0.002),
             NoiseKind::RandomWalk => return walk,
             NoiseKind::Drift => return (slope * at).exp() + 0.002 * random.normal(),
             NoiseKind::ShortLived if !life.contains(&at) => return f64::NAN,
@@ -143,7 +123,8 @@ impl ModelSeries {
         let values =
             earlier.iter().rev().map(|value| value * self.level).chain(self.values.iter().copied());
 
-        let reset_at = SeededRandom(!self.shape_seed).below(50 * self.values.len()) + earlier.len();
+        let reset_at =
+            SeededRandom::new(!self.shape_seed).index(50 * self.values.len()) + earlier.len();
         let mut total = self.level * 1000.0;
         let samples = values.enumerate().map(|(at, value)| {
             total = if at == reset_at { 0.0 } else { total } + value.max(0.0) * 5.0;

@@ -22,6 +22,7 @@ use strobe_wire::frame::{FrameHeader, FrameKind, RowPayload, seal_row};
 use strobe_wire::ids::{BootId, HostId, Seq};
 use strobe_wire::limits::FRAME_BYTES_MAX;
 use strobe_wire::message::Hello;
+use strobe_wire::random::SeededRandom;
 use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
 
 const T0: i64 = 1_699_999_200_000;
@@ -57,13 +58,8 @@ fn batch(seq: u64, failures: u64) -> WriteBatch {
         boottime_ns: 0,
         schema: schema.id(),
     };
-    let mut random = seq;
-    let values = [(); COLUMNS].map(|()| {
-        random ^= random << 13;
-        random ^= random >> 7;
-        random ^= random << 17;
-        random >> 2
-    });
+    let mut random = SeededRandom::new(seq);
+    let values = [(); COLUMNS].map(|()| random.bits() >> 2);
     let mut slot = [0; FRAME_BYTES_MAX];
     let row = RowPayload { values: &values, valid: &[255; COLUMNS.div_ceil(8)], scores: &[] };
     let bytes = seal_row(&mut slot, &header, &row).unwrap();

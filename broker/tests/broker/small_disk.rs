@@ -15,6 +15,7 @@ use strobe_test_support::on_small_disk;
 use strobe_wire::frame::{FrameHeader, FrameKind, RowPayload, seal_row};
 use strobe_wire::ids::{BootId, HostId, Seq};
 use strobe_wire::limits::FRAME_BYTES_MAX;
+use strobe_wire::random::SeededRandom;
 use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
 
 const T0: i64 = 1_699_999_200_000;
@@ -23,7 +24,7 @@ const FLOOR: u64 = 2 << 20;
 struct Host {
     schema: Schema,
     seq: u64,
-    random: u64,
+    random: SeededRandom,
 }
 
 impl Host {
@@ -36,17 +37,14 @@ impl Host {
         let schema = Schema { section: "s".into(), columns: (0..COLUMNS).map(column).collect() };
         writer.schema(&schema).unwrap();
         writer.host(HostId(7), "node", "h7", &Labels::default()).unwrap();
-        Self { schema, seq, random: seq + 1 }
+        Self { schema, seq, random: SeededRandom::new(seq) }
     }
 
     /// Appends the next row, which does not compress.
     fn append(&mut self, writer: &mut StoreWriter) -> Result<(), StoreError> {
         let mut values = [0; COLUMNS];
         for value in &mut values {
-            self.random ^= self.random << 13;
-            self.random ^= self.random >> 7;
-            self.random ^= self.random << 17;
-            *value = self.random >> 2;
+            *value = self.random.bits() >> 2;
         }
         let header = FrameHeader {
             kind: FrameKind::Row,

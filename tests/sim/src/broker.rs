@@ -7,7 +7,6 @@ use super::mirror::{RedisSetup, RedisWriters};
 use crate::failpoint::PlantedBug;
 use crate::live_settings::SimSettings;
 use crate::logs::{PlantedLogBug, SimLogWriter};
-use crate::random::RandomStream;
 use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -30,6 +29,7 @@ use strobe_journal::JournalPosition;
 use strobe_store::{DurableFrames, OpenedStore, Store, StoreConfig};
 use strobe_wire::ids::Seq;
 use strobe_wire::link::QuicLink;
+use strobe_wire::random::SeededRandom;
 
 /// A broker from its start to its next crash.
 pub(crate) struct SimBroker {
@@ -84,7 +84,7 @@ pub(crate) struct TurnContext<'a> {
     pub(crate) disk: &'a SimDisk,
     /// How long the disk takes, at most.
     pub(crate) work_ms: u64,
-    pub(crate) rng: &'a mut RandomStream,
+    pub(crate) rng: &'a mut SeededRandom,
 }
 
 impl SimBroker {

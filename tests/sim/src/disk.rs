@@ -5,7 +5,6 @@
 //! tracks how much of each is durable. The registry's database bypasses it: redb's own crash safety is
 //! taken as given.
 
-use crate::random::RandomStream;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs;
@@ -14,6 +13,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use strobe_journal::CommitMethod;
 use strobe_journal::disk::{CallOutcome, DiskCall, watch_commits};
+use strobe_wire::random::SeededRandom;
 
 /// A handle to one machine's disk. Clones share the disk.
 #[derive(Clone)]
@@ -23,7 +23,7 @@ struct DiskState {
     root: PathBuf,
     /// Removed files are kept here as long as their removal may be undone.
     undo_dir: PathBuf,
-    rng: RandomStream,
+    rng: SeededRandom,
     /// The durable length of each file. Files that are not listed are durable as a whole.
     synced: BTreeMap<PathBuf, u64>,
     /// The directory changes that are not durable yet, oldest first.
@@ -64,7 +64,7 @@ impl SimDisk {
     /// Creates the disk that holds everything under `root`.
     pub(crate) fn new(
         root: &Path,
-        rng: RandomStream,
+        rng: SeededRandom,
         commit_method: CommitMethod,
         ignores_syncs: bool,
     ) -> Self {
@@ -194,11 +194,11 @@ impl SimDisk {
             bytes.truncate(synced + state.rng.index(bytes.len() - synced + 1));
             // Pages reach the disk in any order, so the part that is kept may have a hole or a wrong bit.
             if let Some(tail) = bytes.get_mut(synced..).filter(|tail| !tail.is_empty())
-                && state.rng.chance(2)
+                && state.rng.one_in(2)
             {
                 let from = state.rng.index(tail.len());
                 let until = from + state.rng.index(tail.len() - from);
-                if state.rng.chance(2) {
+                if state.rng.one_in(2) {
                     tail[from..=until].fill(0);
                 } else {
                     tail[from] ^= 1 << state.rng.below(8);

@@ -375,13 +375,13 @@ mod tests {
 
     #[test]
     fn it_says_what_trying_every_order_says() {
-        let mut rng = crate::random::RandomStream::new(7, 0);
+        let mut rng = crate::random::random_stream(7, 0);
         let mut verdicts = [0, 0];
         for _ in 0..20_000 {
             let history: Vec<RegisterOperation> = (0..1 + rng.below(7))
                 .map(|_| {
                     let called = rng.below(12);
-                    let answered = (!rng.chance(4)).then(|| called + rng.below(8));
+                    let answered = (!rng.one_in(4)).then(|| called + rng.below(8));
                     let (one, other) = (rng.below(4), rng.below(4));
                     let what = [Read(one), Write(one), Swap(one, other), Refused(one), Read(one)];
                     RegisterOperation { key: 1, called, answered, what: what[rng.index(5)] }

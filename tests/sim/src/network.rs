@@ -1,9 +1,10 @@
 //! A network that loses, duplicates, delays, reorders and damages datagrams, and whose links can be cut,
 //! flap or congest. Times are the world's, in microseconds.
 
-use crate::random::RandomStream;
+use crate::random::random_stream;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
+use strobe_wire::random::SeededRandom;
 
 /// The datagrams in flight, and the faults of the links.
 pub(crate) struct SimNetwork {
@@ -11,7 +12,7 @@ pub(crate) struct SimNetwork {
     in_flight: BTreeMap<(u64, u64), InFlightDatagram>,
     seed: u64,
     /// One stream per sender, so that an extra datagram of one does not change the fate of another's.
-    rngs: BTreeMap<u64, RandomStream>,
+    rngs: BTreeMap<u64, SeededRandom>,
     pub(crate) loss_percent: u64,
     pub(crate) delay_ms: u64,
     pub(crate) damage_percent: u64,
@@ -81,7 +82,7 @@ impl SimNetwork {
         self.add_to_digest(now_us, datagram);
         let ends = (machine(datagram.from), machine(datagram.to));
         let seed = self.seed;
-        let rng = self.rngs.entry(ends.0).or_insert_with(|| RandomStream::new(seed, 64 + ends.0));
+        let rng = self.rngs.entry(ends.0).or_insert_with(|| random_stream(seed, 64 + ends.0));
 
         // Half as many datagrams are duplicated as are lost. The number is drawn on a cut link too.
         let loss = self.loss_percent;
@@ -110,7 +111,7 @@ impl SimNetwork {
             // Each copy has its own delay, which is what reorders datagrams.
             let mut in_flight = datagram.clone();
             let mut at = at + rng.below(1_000 * self.delay_ms);
-            if 0 < loss && rng.chance(60) {
+            if 0 < loss && rng.one_in(60) {
                 // A straggler that took another route, and arrives seconds late.
                 at += rng.below(5_000_000);
             }

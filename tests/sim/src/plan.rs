@@ -1,7 +1,8 @@
 //! The plan of a run. It is drawn from the seed before the run begins, so that faults that do not matter
 //! for a failure can be left out one by one.
 
-use crate::random::RandomStream;
+use crate::random::random_stream;
+use strobe_wire::random::SeededRandom;
 
 /// Everything that determines a run.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -121,7 +122,7 @@ impl RunPlan {
     /// Draws the plan of a seed, with faults for half a minute or for the given hours.
     #[must_use]
     pub fn of(seed: u64, hours: Option<u64>) -> Self {
-        let mut rng = RandomStream::new(seed, 0);
+        let mut rng = random_stream(seed, 0);
         let brokers = if seed.is_multiple_of(4) { 1 } else { 3 + rng.below(3) };
         let hosts = 1 + rng.below(HOSTS_MAX);
         let shared = match seed % 16 {
@@ -138,7 +139,7 @@ impl RunPlan {
 
         // The faults of Redis have their own random stream, and are numbered after the others.
         if shared != RedisMode::Nothing {
-            let mut rng = RandomStream::new(seed, 3);
+            let mut rng = random_stream(seed, 3);
             let pause_ms = [1_000, 3_000, 8_000][rng.index(3)];
             let first = 1 + troubles.len();
             troubles.extend(draw_faults(&mut rng, REDIS, pause_ms, suffering_ms, first));
@@ -158,7 +159,7 @@ impl RunPlan {
 
 /// Draws faults of these kinds until `suffering_ms`, on average `pause_ms` apart, numbered from `first`.
 fn draw_faults(
-    rng: &mut RandomStream,
+    rng: &mut SeededRandom,
     kinds: &[FaultKind],
     pause_ms: u64,
     suffering_ms: u64,

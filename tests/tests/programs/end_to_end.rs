@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use strobe_test_support::few_or_all;
 use strobe_tests::{Folder, Process, fake_procfs, free_address, http_get, pause, query, run, wait};
+use strobe_wire::random::SeededRandom;
 
 fn up(dir: &str, viz: &str, broker: &str, more: &[&str]) -> Process {
     let mut args = vec!["up", "--dir", dir, "--listen", viz, "--broker-listen", broker];
@@ -32,12 +33,12 @@ fn one_command_shows_this_host() {
 }
 
 /// Whatever a person saw stored must be there after the next start, once, whenever the kill came.
-/// Kill times come from a fixed seed (splitmix64) so that a failure can be run again.
+/// Kill times come from a fixed seed so that a failure can be run again.
 #[test]
 fn nothing_stored_is_lost_by_repeated_kills() {
     let (dir, viz, broker) = (Folder::new("kill"), free_address(), free_address());
     let mut before = BTreeSet::new();
-    let mut seed = 0x5eed_u64;
+    let mut random = SeededRandom::new(0x5eed);
     let rounds = few_or_all(30, 100);
     for round in 0..rounds {
         let mut strobe = up(dir.text(), &viz, &broker, &["--set", "agent.interval=100ms"]);
@@ -49,9 +50,7 @@ fn nothing_stored_is_lost_by_repeated_kills() {
         let after = after.expect("waited for");
         let lost: Vec<_> = before.difference(&after).collect();
         assert!(lost.is_empty(), "round {round}: {} samples are gone: {lost:?}", lost.len());
-        seed = seed.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (seed ^ seed >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        pause(mixed >> 33 & 0x1ff);
+        pause(random.below(512));
         before = stored(&viz).unwrap_or(after);
         strobe.kill();
     }

@@ -5,6 +5,7 @@
 use std::time::Duration;
 use strobe_tests::ledger::LedgerWriter;
 use strobe_tests::{Folder, Process, free_address, http_get, pause, wait};
+use strobe_wire::random::SeededRandom;
 
 /// Once two million samples survived 67 kills; a thousand are asked for before a release.
 #[test]
@@ -13,14 +14,13 @@ fn what_was_acknowledged_survives_every_kill() {
     let folder = Folder::new("kills");
     let address = free_address();
     let mut writer = LedgerWriter::new("kills", 20);
-    let mut dice = 1_u64;
+    let mut random = SeededRandom::new(1);
 
     for round in 1..=rounds {
         let mut server = start(&folder, &address);
 
         // The blow falls at another moment of a commit, a seal or a start each time.
-        dice = dice.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        let lives = Duration::from_millis(20 + (dice >> 33) % 400);
+        let lives = Duration::from_millis(20 + random.below(400));
         let killer = std::thread::spawn(move || {
             pause(u64::try_from(lives.as_millis()).expect("short"));
             server.kill();

@@ -16,6 +16,7 @@ use crate::message::{ControlMessage, IncomingMessage, MessageReader, encode, fra
 use crate::pki::{
     CertificateAuthority, CertificateRole, CertificateSubject, EnrolmentToken, TlsIdentity,
 };
+use crate::random::SeededRandom;
 use bytes::{Bytes, BytesMut};
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -32,7 +33,7 @@ struct Pair {
     server: QuicLink,
     client: QuicLink,
     flying: Vec<(Instant, bool, Vec<u8>, u8)>,
-    seed: u64,
+    random: SeededRandom,
     loss_percent: u64,
     /// Seconds that the server's wall clock is ahead of the client's.
     server_ahead_s: u64,
@@ -52,7 +53,7 @@ impl Pair {
             server: QuicLink::new(server).unwrap(),
             client: QuicLink::new(client).unwrap(),
             flying: Vec::new(),
-            seed: 1,
+            random: SeededRandom::new(1),
             loss_percent: 0,
             server_ahead_s: 0,
             sent: 0,
@@ -65,13 +66,6 @@ impl Pair {
 
     fn client_addr() -> SocketAddr {
         "[::1]:40000".parse().unwrap()
-    }
-
-    fn random(&mut self, below: u64) -> u64 {
-        self.seed ^= self.seed << 13;
-        self.seed ^= self.seed >> 7;
-        self.seed ^= self.seed << 17;
-        self.seed % below
     }
 
     fn connect(&mut self, dial: &DialMode) -> ConnId {
@@ -89,13 +83,13 @@ impl Pair {
                 let size = transmit.segment_bytes.unwrap_or(transmit.bytes);
                 for one in out[..transmit.bytes].chunks(size) {
                     self.sent += 1;
-                    let copies = match self.random(100) {
+                    let copies = match self.random.below(100) {
                         n if n < self.loss_percent => 0,
                         n if n < self.loss_percent * 3 / 2 => 2,
                         _ => 1,
                     };
                     for _ in 0..copies {
-                        let jitter = if self.loss_percent == 0 { 0 } else { self.random(30) };
+                        let jitter = if self.loss_percent == 0 { 0 } else { self.random.below(30) };
                         let at = self.now + Duration::from_millis(10 + jitter);
                         self.flying.push((at, to_server, one.to_vec(), transmit.ecn));
                     }
@@ -227,7 +221,7 @@ fn frames_and_acks_arrive_in_order_over_a_network_that_loses_doubles_and_reorder
     let ca = authority();
     for seed in 1..=8 {
         let mut pair = Pair::new(&server(&ca), &agent(&ca));
-        (pair.seed, pair.loss_percent) = (seed, 10);
+        (pair.random, pair.loss_percent) = (SeededRandom::new(seed), 10);
         exchange(&mut pair, 200);
     }
 }

@@ -5,6 +5,7 @@ use super::*;
 use crate::collectors::common::{ParseOutcome, VanishPolicy};
 use std::collections::BTreeMap;
 use strobe_test_support::TestDir;
+use strobe_wire::random::SeededRandom;
 
 const SECOND: u64 = 1_000_000_000;
 
@@ -228,15 +229,13 @@ fn groups_come_and_go_and_nothing_is_lost_or_told_twice() {
     (1..=5).for_each(come_and_go);
 }
 
-fn come_and_go(mut seed: u64) {
+fn come_and_go(seed: u64) {
     let tree = Tree::new("churn");
     tree.write("cgroup.controllers", "cpu\n");
     let mut used: BTreeMap<String, u64> = BTreeMap::new();
     let (mut host_us, mut told_ns) = (1_000_000_u64, 0_u64);
-    let mut roll = |below: u64| {
-        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        (seed >> 33) % below
-    };
+    let mut random = SeededRandom::new(seed);
+    let mut roll = |below: u64| random.below(below);
     let (mut groups, mut out) =
         (CgroupTree::new(&tree.0), ColumnValues::new(VanishPolicy::RemoveColumns));
     let mut before: BTreeMap<String, u64> = BTreeMap::new();

@@ -5,6 +5,7 @@ use super::*;
 use crate::collectors::common::{ParseOutcome, VanishPolicy};
 use std::collections::BTreeMap;
 use strobe_test_support::TestDir;
+use strobe_wire::random::SeededRandom;
 
 const SECOND: u64 = 1_000_000_000;
 const PAGE: u64 = 4096;
@@ -114,12 +115,10 @@ fn processes_come_and_go_and_numbers_are_given_again() {
     (1..=5).for_each(come_and_go);
 }
 
-fn come_and_go(mut seed: u64) {
+fn come_and_go(seed: u64) {
     let tree = Tree::new(&format!("churn-{seed}"));
-    let mut roll = |below: u64| {
-        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        (seed >> 33) % below
-    };
+    let mut random = SeededRandom::new(seed);
+    let mut roll = |below: u64| random.below(below);
     let mut used: BTreeMap<u64, (u64, u64)> = BTreeMap::new();
     let (mut tasks, mut out) =
         (ProcessTable::new(&tree.0, PAGE), ColumnValues::new(VanishPolicy::RemoveColumns));

@@ -11,6 +11,7 @@ use super::line::{StatsdKind, StatsdLine};
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
 use strobe_formats::prometheus_text::SeriesName;
+use strobe_wire::random::SeededRandom;
 use strobe_wire::schema::Labels;
 
 #[derive(Debug)]
@@ -45,12 +46,12 @@ pub(super) enum StatsdOutput {
 pub(super) struct StatsdRandom {
     pub(super) hasher: RandomState,
     /// The state of the generator for reservoir sampling.
-    rng: u64,
+    rng: SeededRandom,
 }
 
 impl StatsdRandom {
     pub(super) fn new() -> Self {
-        Self { hasher: RandomState::new(), rng: 0x9e37_79b9_7f4a_7c15 }
+        Self { hasher: RandomState::new(), rng: SeededRandom::from_state(0x9e37_79b9_7f4a_7c15) }
     }
 }
 
@@ -151,7 +152,7 @@ impl StatsdOutput {
 }
 
 impl StatsdTimer {
-    fn observe(&mut self, value: f64, rate: f64, rng: &mut u64) {
+    fn observe(&mut self, value: f64, rate: f64, rng: &mut SeededRandom) {
         self.count += 1.0 / rate;
         self.sum += value / rate;
         self.seen += 1;
@@ -160,11 +161,8 @@ impl StatsdTimer {
             return;
         }
 
-        // Reservoir sampling with xorshift: every value so far has the same chance of being kept.
-        *rng ^= *rng << 13;
-        *rng ^= *rng >> 7;
-        *rng ^= *rng << 17;
-        let place = usize::try_from(*rng % self.seen).unwrap_or(usize::MAX);
+        // Reservoir sampling: every value so far has the same chance of being kept.
+        let place = usize::try_from(rng.bits() % self.seen).unwrap_or(usize::MAX);
         if let Some(kept) = self.values.get_mut(place) {
             *kept = value;
         }
@@ -202,7 +200,8 @@ mod tests {
 
     #[test]
     fn a_timer_keeps_a_fair_choice() {
-        let (mut timer, mut rng) = (StatsdTimer::default(), 88_172_645_463_325_252);
+        let (mut timer, mut rng) =
+            (StatsdTimer::default(), SeededRandom::from_state(88_172_645_463_325_252));
         for value in 0..100_000_u32 {
             timer.observe(f64::from(value), 1.0, &mut rng);
         }

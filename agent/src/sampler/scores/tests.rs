@@ -1,13 +1,14 @@
 //! What a host of two hundred columns says of itself, when nothing is wrong and when something is.
 
 use super::*;
+use strobe_wire::random::SeededRandom;
 use strobe_wire::schema::Labels;
 
 /// A host of counters, gauges and flat columns with noise from a seed, once a second.
 struct Host {
     columns: Vec<Column>,
     scores: ColumnScorers,
-    seed: u64,
+    random: SeededRandom,
     values: Vec<u64>,
     valid: Vec<u8>,
     now: TickTime,
@@ -29,7 +30,7 @@ impl Host {
         let columns: Vec<Column> = (0..200).map(column).collect();
         Self {
             scores: ColumnScorers::new(&columns, &mut PreviousScorers::default()),
-            seed: 0x9e37_79b9_7f4a_7c15,
+            random: SeededRandom::from_state(0x9e37_79b9_7f4a_7c15),
             values: vec![1_000_000; 200],
             valid: vec![255; 25],
             now: TickTime { wall_ns: T0_NS, boottime_ns: SECOND },
@@ -38,14 +39,7 @@ impl Host {
     }
 
     fn noise(&mut self) -> u64 {
-        let mut sum = 0;
-        for _ in 0..8 {
-            self.seed ^= self.seed << 13;
-            self.seed ^= self.seed >> 7;
-            self.seed ^= self.seed << 17;
-            sum += self.seed >> 58;
-        }
-        sum
+        (0..8).map(|_| self.random.bits() >> 58).sum()
     }
 
     /// A second goes by; `odd` columns do something else.

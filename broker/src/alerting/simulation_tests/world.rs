@@ -12,6 +12,7 @@ use strobe_cluster::{AgreedState, NodeEvent, NodeIdentity, NodeOutput, RaftStore
 use strobe_rules::dispatch::AlertSilence;
 use strobe_rules::matcher::MatcherSet;
 use strobe_rules::notification::{DeliveryOutcome, DeliveryStatus};
+use strobe_wire::random::SeededRandom;
 
 pub(super) struct AlertWorld {
     /// Broker `n` runs on machine `n - 1`.
@@ -23,7 +24,7 @@ pub(super) struct AlertWorld {
     is_changing: bool,
     receiver_fails_until_ms: i64,
     lossy_until_ms: i64,
-    random: u64,
+    random: SeededRandom,
     bug: Option<DriverBug>,
 }
 
@@ -91,7 +92,7 @@ impl AlertWorld {
             is_changing: false,
             receiver_fails_until_ms: 0,
             lossy_until_ms: 0,
-            random: (seed + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15),
+            random: SeededRandom::from_state((seed + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15)),
             bug,
         };
         for (broker, machine) in (1..).zip(&world.machines) {
@@ -123,9 +124,9 @@ impl AlertWorld {
     ) -> Result<WorldCounts, String> {
         self.is_changing = true;
         for _ in 0..count {
-            let pause_ms = 1_000 + self.draw_ms(5_000);
+            let pause_ms = 1_000 + self.random.below(5_000);
             self.pass(pause_ms)?;
-            let fault = faults[self.draw(faults.len())];
+            let fault = faults[self.random.index(faults.len())];
             self.inject(fault);
         }
         self.is_changing = false;
@@ -144,8 +145,8 @@ impl AlertWorld {
     }
 
     fn inject(&mut self, fault: WorldFault) {
-        let (at, until_ms) = (self.instant(), self.now_ms + 200 + self.draw_ms(7_000));
-        let (any, step_ms) = (self.draw(3), self.draw_ms(7_200_000) - 3_600_000);
+        let (at, until_ms) = (self.instant(), self.now_ms + 200 + self.random.below(7_000));
+        let (any, step_ms) = (self.random.index(3), self.random.below(7_200_000) - 3_600_000);
         let index =
             self.active().map_or(any, |broker| usize::try_from(broker.node.id() - 1).unwrap());
         let leader = &mut self.machines[index];
@@ -174,8 +175,8 @@ impl AlertWorld {
     fn pass(&mut self, duration_ms: i64) -> Result<(), String> {
         for _ in 0..duration_ms / TICK_MS {
             self.now_ms += TICK_MS;
-            if self.is_changing && self.draw(12) == 0 {
-                let group = self.draw(GROUPS);
+            if self.is_changing && self.random.index(12) == 0 {
+                let group = self.random.index(GROUPS);
                 self.oracle.change(group);
             }
 
@@ -190,7 +191,7 @@ impl AlertWorld {
     }
 
     fn run_machine(&mut self, index: usize) -> Result<(), String> {
-        let (at, seed) = (self.instant(), self.draw(usize::MAX) as u64);
+        let (at, seed) = (self.instant(), self.random.index(usize::MAX) as u64);
         let machine = &mut self.machines[index];
         let (hears, speaks) =
             (machine.deaf_until_ms <= self.now_ms, machine.mute_until_ms <= self.now_ms);
@@ -214,10 +215,10 @@ impl AlertWorld {
         broker.turn(at, now, seed);
 
         while let Some(output) = broker.node.poll(at).unwrap() {
-            let is_lost = self.now_ms < self.lossy_until_ms && self.draw(3) == 0;
+            let is_lost = self.now_ms < self.lossy_until_ms && self.random.index(3) == 0;
             match output {
                 NodeOutput::Send { to, bytes } if speaks && !is_lost => {
-                    let due_ms = self.now_ms + 1 + self.draw_ms(TICK_MS + 5);
+                    let due_ms = self.now_ms + 1 + self.random.below(TICK_MS + 5);
                     self.packets.push(PeerPacket { from: me, to, due_ms, bytes });
                 }
                 NodeOutput::Event(NodeEvent::Outcome(id, outcome)) => {
@@ -238,7 +239,7 @@ impl AlertWorld {
             && let Some(dispatcher) = coordinator.begin_input(now)
         {
             self.oracle.evaluate(dispatcher, now.wall_ms);
-            if self.is_changing && self.draw(8) == 0 {
+            if self.is_changing && self.random.index(8) == 0 {
                 let silence = AlertSilence {
                     matchers: MatcherSet::parse("group=none").unwrap(),
                     starts_ms: now.wall_ms,
@@ -264,7 +265,7 @@ impl AlertWorld {
         for order in broker.coordinator.take_sendable() {
             broker.sends.push(SimulatedSend {
                 order,
-                due_ms: self.now_ms + self.draw_ms(200),
+                due_ms: self.now_ms + self.random.below(200),
                 answer: None,
             });
         }
@@ -278,14 +279,17 @@ impl AlertWorld {
                 broker.coordinator.on_delivery(&send.order, outcome, now);
             } else {
                 let status = match self.now_ms < self.receiver_fails_until_ms {
-                    true => [DeliveryStatus::Deferred, DeliveryStatus::Unanswered][self.draw(2)],
+                    true => {
+                        [DeliveryStatus::Deferred, DeliveryStatus::Unanswered][self.random.index(2)]
+                    }
                     false => DeliveryStatus::Delivered,
                 };
-                let is_unnoticed = status == DeliveryStatus::Unanswered && self.draw(2) == 0;
+                let is_unnoticed =
+                    status == DeliveryStatus::Unanswered && self.random.index(2) == 0;
                 if status == DeliveryStatus::Delivered || is_unnoticed {
                     self.oracle.on_arrival(&send.order.notification)?;
                 }
-                (send.answer, send.due_ms) = (Some(status), self.now_ms + self.draw_ms(300));
+                (send.answer, send.due_ms) = (Some(status), self.now_ms + self.random.below(300));
                 broker.sends.push(send);
             }
         }
@@ -302,17 +306,6 @@ impl AlertWorld {
 
     fn instant(&self) -> Instant {
         self.origin + Duration::from_millis(self.now_ms.unsigned_abs())
-    }
-
-    fn draw(&mut self, below: usize) -> usize {
-        self.random ^= self.random << 13;
-        self.random ^= self.random >> 7;
-        self.random ^= self.random << 17;
-        usize::try_from((self.random >> 16) % below as u64).unwrap()
-    }
-
-    fn draw_ms(&mut self, below: i64) -> i64 {
-        self.draw(below.try_into().unwrap()).try_into().unwrap()
     }
 }
 

@@ -9,6 +9,7 @@ use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
+use strobe_wire::random::SeededRandom;
 
 /// The faults that were injected.
 #[derive(Debug, Default)]
@@ -59,7 +60,7 @@ pub(super) struct FaultInjector<'a> {
     pub(super) options: &'a ClusterOptions,
     pub(super) ended: &'a AtomicBool,
     next_reading: Instant,
-    random: u64,
+    random: SeededRandom,
 }
 
 impl<'a> FaultInjector<'a> {
@@ -68,7 +69,13 @@ impl<'a> FaultInjector<'a> {
         options: &'a ClusterOptions,
         ended: &'a AtomicBool,
     ) -> Self {
-        Self { site, options, ended, next_reading: run::now(), random: options.seed | 1 }
+        Self {
+            site,
+            options,
+            ended,
+            next_reading: run::now(),
+            random: SeededRandom::new(options.seed),
+        }
     }
 
     /// Runs the plan. Call this when the first row is made.
@@ -145,7 +152,7 @@ impl<'a> FaultInjector<'a> {
         log: &mut FaultLog,
     ) -> Result<(), String> {
         let targets = if hits_any { self.site.process_count() } else { self.options.brokers };
-        let mut victim = self.below(targets);
+        let mut victim = self.random.index(targets);
         while active.iter().any(|fault| fault.process == victim) {
             if !hits_any {
                 return Ok(());
@@ -153,9 +160,10 @@ impl<'a> FaultInjector<'a> {
             victim = (victim + 1) % targets;
         }
 
-        let fault = if self.below(2) == 0 { ProcessFault::Kill } else { ProcessFault::Stop };
+        let fault = if self.random.index(2) == 0 { ProcessFault::Kill } else { ProcessFault::Stop };
         let most_ms = if hits_any { 2_000 } else { 5_000 };
-        let duration = Duration::from_millis(500 + u64::try_from(self.below(most_ms)).unwrap_or(0));
+        let duration =
+            Duration::from_millis(500 + u64::try_from(self.random.index(most_ms)).unwrap_or(0));
         match fault {
             ProcessFault::Kill => self.site.kill(victim),
             ProcessFault::Stop => self.site.signal(victim, Signal::SIGSTOP)?,
@@ -193,7 +201,8 @@ impl<'a> FaultInjector<'a> {
             self.site.wait_until_balanced()?;
             // A random delay puts the kill anywhere between two heartbeats, and anywhere in the hosts'
             // second.
-            let calm = QUIET + Duration::from_millis(u64::try_from(self.below(1_000)).unwrap_or(0));
+            let calm =
+                QUIET + Duration::from_millis(u64::try_from(self.random.index(1_000)).unwrap_or(0));
             self.wait_until(run::now() + calm);
             if self.ended.load(Ordering::Relaxed) {
                 break;
@@ -201,7 +210,7 @@ impl<'a> FaultInjector<'a> {
 
             let leader = self.site.leader(0).ok_or("nobody leads a cluster that is well")?;
             let led = number % 2 == 0;
-            let other = 1 + self.below(self.options.brokers - 1);
+            let other = 1 + self.random.index(self.options.brokers - 1);
             let victim = if led { leader } else { (leader + other) % self.options.brokers };
             let others = self.site.brokers.iter().enumerate().filter(|(at, _)| *at != victim);
             let others: Vec<_> = others.map(|(_, broker)| broker.dir.clone()).collect();
@@ -225,14 +234,6 @@ impl<'a> FaultInjector<'a> {
         }
         self.wait_until(run::now() + QUIET);
         Ok(log)
-    }
-
-    /// Returns a random number below `bound`, by xorshift64.
-    fn below(&mut self, bound: usize) -> usize {
-        self.random ^= self.random << 13;
-        self.random ^= self.random >> 7;
-        self.random ^= self.random << 17;
-        usize::try_from(self.random >> 11).unwrap_or(0) % bound.max(1)
     }
 }
 

@@ -7,6 +7,7 @@ use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use strobe_wire::random::SeededRandom;
 
 /// How much a host has of everything.
 #[derive(Clone, Copy, Debug, clap::Args)]
@@ -26,7 +27,7 @@ pub(super) struct HostSize {
 #[derive(Debug)]
 pub(super) struct DenseHost {
     root: PathBuf,
-    random: u64,
+    random: SeededRandom,
     seconds: usize,
     cpus: Vec<[u64; 3]>,
     disks: Vec<[u64; 4]>,
@@ -45,7 +46,7 @@ impl DenseHost {
     pub(super) fn new(root: &Path, size: HostSize) -> io::Result<Self> {
         let mut host = Self {
             root: root.to_owned(),
-            random: 0x2545_f491_4f6c_dd1d,
+            random: SeededRandom::new(1),
             seconds: 0,
             cpus: vec![[0; 3]; size.cpus],
             disks: vec![[0; 4]; size.disks],
@@ -68,7 +69,7 @@ impl DenseHost {
 
     /// Replaces a container and its interface.
     pub(super) fn replace_one(&mut self) -> io::Result<()> {
-        let at = usize::try_from(self.up_to(self.containers.len() as u64)).unwrap_or(0);
+        let at = usize::try_from(self.random.below(self.containers.len() as u64)).unwrap_or(0);
         let new = self.start()?;
         let old = std::mem::replace(&mut self.containers[at], new);
         let link = format!("sys/class/net/{}", old.link());
@@ -204,16 +205,8 @@ impl DenseHost {
 
     fn grow<const N: usize>(&mut self, counters: &mut [u64; N], most: [u64; N]) {
         for (counter, most) in counters.iter_mut().zip(most) {
-            *counter += self.up_to(most);
+            *counter += self.random.below(most);
         }
-    }
-
-    /// Marsaglia's xorshift.
-    fn up_to(&mut self, end: u64) -> u64 {
-        self.random ^= self.random << 13;
-        self.random ^= self.random >> 7;
-        self.random ^= self.random << 17;
-        self.random % end
     }
 }
 

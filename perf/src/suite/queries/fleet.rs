@@ -7,6 +7,7 @@
 use crate::run::HostHistory;
 use strobe_broker::remote_write::encode;
 use strobe_store::RemoteSeries;
+use strobe_wire::random::SeededRandom;
 use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
 
 #[doc(hidden)]
@@ -53,7 +54,7 @@ impl QueriedFleet {
     /// Creates the hosts from a fixed seed.
     #[must_use]
     pub fn new(hosts: usize) -> Self {
-        let mut random = SeededRandom(0x5eed);
+        let mut random = SeededRandom::new(0x5eed);
         let hosts = (0..hosts).map(|host| series(&instance(host), &mut random)).collect();
         Self { hosts }
     }
@@ -165,8 +166,8 @@ fn series(instance: &str, random: &mut SeededRandom) -> Vec<GeneratedSeries> {
         pairs.extend_from_slice(extra);
         pairs.sort_unstable();
         let pairs = pairs.iter().map(|(a, b)| ((*a).to_owned(), (*b).to_owned())).collect();
-        let raw = i64::from(random.below(1_000_000)) * 4096;
-        let random = SeededRandom(u64::from(random.below(u32::MAX)));
+        let raw = random.below(1_000_000_i64) * 4096;
+        let random = SeededRandom::new(random.bits());
         all.push(GeneratedSeries { labels: Labels(pairs), raw, motion: moves, random });
     };
 
@@ -200,17 +201,6 @@ fn series(instance: &str, random: &mut SeededRandom) -> Vec<GeneratedSeries> {
         push(&format!("node_vmstat_part{index}"), &[], SeriesMotion::Count);
     }
     all
-}
-
-#[derive(Debug)]
-pub(crate) struct SeededRandom(pub(crate) u64);
-
-impl SeededRandom {
-    pub(crate) fn below(&mut self, most: u32) -> u32 {
-        self.0 =
-            self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        u32::try_from(self.0 >> 33).unwrap_or(0) % most
-    }
 }
 
 #[cfg(test)]

@@ -1,7 +1,6 @@
 //! A host's log file, and one life of the part of its agent that sends it.
 
 use super::PlantedLogBug;
-use crate::random::RandomStream;
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::time::Instant;
@@ -10,13 +9,14 @@ use strobe_wire::link::QuicLink;
 use strobe_wire::logs::{
     EntryBuffer, LogBatch, LogEntry, LogLabel, LogRun, LogSourceId, PositionUnit,
 };
+use strobe_wire::random::SeededRandom;
 
 /// A log file with all its rotations, and the offset that the agent has saved. Both outlive the agent.
 pub(crate) struct SimLogFile {
     pub(super) lines: Vec<WrittenLine>,
     /// How many lines an agent that starts does not read again.
     saved: usize,
-    rng: RandomStream,
+    rng: SeededRandom,
 }
 
 pub(super) struct WrittenLine {
@@ -43,27 +43,27 @@ pub(crate) struct SimLogAgent {
 }
 
 impl SimLogFile {
-    pub(crate) fn new(rng: RandomStream) -> Self {
+    pub(crate) fn new(rng: SeededRandom) -> Self {
         Self { lines: Vec::new(), saved: 0, rng }
     }
 
     /// Appends a few lines, or now and then a burst. Some repeat, and those of one second have one timestamp.
     pub(crate) fn append(&mut self, wall_ns: i64) {
         let time_ns = wall_ns - wall_ns % 1_000_000_000;
-        let count = if self.rng.chance(40) { 100 } else { self.rng.below(4) };
+        let count = if self.rng.one_in(40) { 100 } else { self.rng.below(4) };
         for index in 0..count {
             let last = self.lines.last();
             let mut generation = last.map_or(0, |line| line.generation);
             let mut offset = last.map_or(0, |line| line.offset + line.text.len() as u64 + 1);
-            if self.rng.chance(60) {
+            if self.rng.one_in(60) {
                 generation += 1;
                 offset = 0;
             }
 
-            let is_continuation = index > 0 && offset > 0 && self.rng.chance(3);
-            let text = match self.rng.chance(5) {
+            let is_continuation = index > 0 && offset > 0 && self.rng.one_in(3);
+            let text = match self.rng.one_in(5) {
                 true => "the same again".to_owned(),
-                false => format!("line {} id={:x}", self.lines.len(), self.rng.below(1 << 40)),
+                false => format!("line {} id={:x}", self.lines.len(), self.rng.below(1_u64 << 40)),
             };
             self.lines.push(WrittenLine { text, time_ns, generation, offset, is_continuation });
         }
@@ -111,7 +111,7 @@ impl SimLogAgent {
             self.acknowledged = self.batch_ends.pop_front().expect("each batch is resolved once");
 
             // Offsets are saved lazily, so a restart reads acknowledged lines again.
-            if file.rng.chance(20) {
+            if file.rng.one_in(20) {
                 file.saved = self.acknowledged;
             }
         }
@@ -158,7 +158,7 @@ impl SimLogAgent {
         let mut batch = LogBatch::default();
         for lines in lines.chunk_by(|before, line| before.generation == line.generation) {
             let mut entries = EntryBuffer::default();
-            for record in lines.chunk_by(|_, line| line.is_continuation && !file.rng.chance(3)) {
+            for record in lines.chunk_by(|_, line| line.is_continuation && !file.rng.one_in(3)) {
                 let texts: Vec<&str> = record.iter().map(|line| line.text.as_str()).collect();
                 let text = texts.join("\n");
                 let span = text.len() as u64 + 1;

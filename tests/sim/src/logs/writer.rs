@@ -62,7 +62,7 @@ impl SimLogWriter {
 
         let now_ns = turn.now_ms * 1_000_000;
         let is_maintaining = self.maintain_at <= turn.now;
-        if is_maintaining && turn.rng.chance(4) {
+        if is_maintaining && turn.rng.one_in(4) {
             self.writer.request_seal();
         }
         if std::mem::take(&mut self.has_work) || is_maintaining {
@@ -73,7 +73,7 @@ impl SimLogWriter {
         // A step that fails on a faulty disk is tried again.
         if is_maintaining {
             self.maintain_at = turn.now + Duration::from_secs(1);
-            match turn.rng.chance(10) {
+            match turn.rng.one_in(10) {
                 true => drop(self.maintenance.compact_all(now_ns)),
                 false => drop(self.maintenance.work(now_ns)),
             }

@@ -13,7 +13,6 @@
 mod keyspace;
 mod resp;
 
-use crate::random::RandomStream;
 use keyspace::{Keyspace, name, number, text, wants_memory, writes};
 use resp::{RespReply, commands};
 use std::cell::RefCell;
@@ -24,6 +23,7 @@ use std::time::Duration;
 use strobe_store::redis::RedisConfig;
 use strobe_store::redis::transport::{RedisCall, watch};
 use strobe_wire::ids::HostId;
+use strobe_wire::random::SeededRandom;
 use strobe_wire::shard::Shard;
 
 /// A handle to all servers. Clones share them.
@@ -38,7 +38,7 @@ struct RedisDeployment {
     now_ms: i64,
     /// How long callers would have been blocked since this was last taken.
     waited_ms: u64,
-    rng: RandomStream,
+    rng: SeededRandom,
     /// The shards written since the last turn, with the epochs that the writes carried.
     written: BTreeSet<FencedWrite>,
     events: Vec<String>,
@@ -99,7 +99,7 @@ pub(crate) enum ServerFailure {
 }
 
 impl SimRedis {
-    pub(crate) fn new(rng: RandomStream, servers: usize) -> Self {
+    pub(crate) fn new(rng: SeededRandom, servers: usize) -> Self {
         let servers = (0..servers).map(|_| RedisServer::default()).collect();
         let inner = RedisDeployment {
             servers,
@@ -252,7 +252,7 @@ impl RedisDeployment {
         session.silent |= hangs;
         // A hung server executes its buffered commands when it recovers, unless it is killed first. The
         // client cannot tell which.
-        if hangs && self.rng.chance(2) {
+        if hangs && self.rng.one_in(2) {
             return Ok(());
         }
 

@@ -13,12 +13,12 @@ use strobe_wire::ids::HostId;
 impl World<'_> {
     /// Starts a random read or write in half of the ticks.
     pub(super) fn start_register_operation(&mut self) {
-        if !self.injects_faults || self.plan.brokers == 1 || !self.history.rng.chance(2) {
+        if !self.injects_faults || self.plan.brokers == 1 || !self.history.rng.one_in(2) {
             return;
         }
 
         let rng = &mut self.history.rng;
-        let (who, key, writes) = (rng.below(1 << 20), rng.below(KEYS), rng.chance(2));
+        let (who, key, writes) = (rng.below(1 << 20), rng.below(KEYS), rng.one_in(2));
 
         // A register is a host's record, and its value is the instance name. Every write has its own value,
         // so a read shows which write it saw.

@@ -2,7 +2,7 @@
 //! how long agents go without an acknowledgement.
 
 use super::state::World;
-use crate::random::RandomStream;
+use crate::random::random_stream;
 
 impl World<'_> {
     /// Kills or freezes a broker `count` times, each for some seconds. Returns for each time the longest
@@ -12,7 +12,7 @@ impl World<'_> {
             (machine.config.bytes_max, machine.config.raw_retention_ms) = (u64::MAX, i64::MAX / 4);
         }
         self.has_exact_times = true;
-        let mut rng = RandomStream::new(self.plan.seed, 4);
+        let mut rng = random_stream(self.plan.seed, 4);
         self.form_cluster();
 
         let mut worst = Vec::new();
@@ -21,7 +21,7 @@ impl World<'_> {
             self.longest_gap_until(self.now + 1_000 * rng.below(2_000));
             let id = self.any_broker(rng.below(1 << 20)).expect("all are up");
             let back = self.now + 1_000 * (50 + rng.below(DOWN_MS_MAX));
-            let is_killed = rng.chance(2);
+            let is_killed = rng.one_in(2);
             if is_killed {
                 self.crash(id, "is killed");
             }

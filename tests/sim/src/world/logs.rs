@@ -7,7 +7,7 @@ use crate::agent::instance;
 use crate::logs::{PlantedLogBug, SimLogAgent, SimLogFile, check_logs, open_log_store};
 use crate::machine::HostLogs;
 use crate::network::log_address;
-use crate::random::RandomStream;
+use crate::random::random_stream;
 use std::path::PathBuf;
 use strobe_wire::link::LinkSide;
 
@@ -28,7 +28,7 @@ impl World<'_> {
         let host = &mut self.hosts[index];
         let mut file = match host.logs.take() {
             Some(logs) => logs.file,
-            None => SimLogFile::new(RandomStream::new(self.plan.seed, 1_000 + index as u64)),
+            None => SimLogFile::new(random_stream(self.plan.seed, 1_000 + index as u64)),
         };
         let link = link(
             &self.keys.agents[index],

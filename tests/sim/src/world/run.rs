@@ -181,7 +181,7 @@ impl World<'_> {
 
             // The network thread may have sent acknowledgements just before the power failed. They must
             // hold.
-            if self.rng.chance(2) {
+            if self.rng.one_in(2) {
                 broker.deliver_last_events(now);
                 broker.net.advance(now, now_ms, &mut |_| {});
                 let link = &mut broker.net.link;
@@ -253,7 +253,7 @@ impl World<'_> {
                 if self.now < machine.stopped_until {
                     // It waits in the frozen process's socket buffer, which is full half of the time.
                     let until = machine.stopped_until;
-                    if !self.rng.chance(2) {
+                    if !self.rng.one_in(2) {
                         self.network.hold_until(until, in_flight);
                     }
                     continue;
@@ -290,7 +290,7 @@ impl World<'_> {
 
             let stray = !self.has_exact_times
                 && self.injects_faults
-                && self.rng.chance(100)
+                && self.rng.one_in(100)
                 && host.clock.skew_ns == 0;
             if stray {
                 self.stats.count("stray rows", 1);
@@ -363,7 +363,7 @@ impl World<'_> {
 
         // The control plane's disk crashes before the broker is dropped, so that redb cannot tidy up. The
         // store's disk crashes afterwards, because no file may be open then.
-        machine.control_disk.crash(|count| self.rng.chance(count));
+        machine.control_disk.crash(|count| self.rng.one_in(count));
         if let Some(broker) = machine.broker.take() {
             count_life(&broker, &mut self.stats);
         }

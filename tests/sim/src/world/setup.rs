@@ -12,7 +12,7 @@ use crate::ledger::FrameLedger;
 use crate::machine::{BrokerMachine, HostMachine};
 use crate::network::{SimNetwork, agent_address, broker_address};
 use crate::plan::{RedisMode, RunPlan};
-use crate::random::RandomStream;
+use crate::random::random_stream;
 use crate::run_stats::RunStats;
 use crate::trace::TraceSink;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -38,7 +38,7 @@ impl<'a> World<'a> {
         let start = Instant::now();
 
         let seed = plan.seed;
-        let mut rng = RandomStream::new(seed, 1);
+        let mut rng = random_stream(seed, 1);
         // Start less than a minute before midnight, when blocks and the rollups of minutes and hours fall
         // due.
         let base_ns = DAY_END_NS - 1_000_000_000 * i64::try_from(rng.below(60)).expect("small");
@@ -58,7 +58,7 @@ impl<'a> World<'a> {
             start,
             base_ns,
             rng,
-            work_rng: RandomStream::new(seed, 2),
+            work_rng: random_stream(seed, 2),
             hosts: Vec::new(),
             machines: BTreeMap::new(),
             network,
@@ -93,7 +93,7 @@ impl<'a> World<'a> {
         let commit_method = if uses_uring { CommitMethod::Uring } else { CommitMethod::Plain };
         let disk = SimDisk::new(
             &root,
-            RandomStream::new(self.plan.seed, 16 + id),
+            random_stream(self.plan.seed, 16 + id),
             commit_method,
             ignores_syncs,
         );

@@ -4,7 +4,7 @@ use super::state::World;
 use crate::ledger::visible_samples;
 use crate::mirror::{RedisSetup, RedisWriters, open_fresh_store};
 use crate::plan::{FaultKind, PlannedFault, RedisMode};
-use crate::random::RandomStream;
+use crate::random::random_stream;
 use crate::redis::{FencedWrite, LEFT, ServerFailure, SimRedis};
 use strobe_cluster::kinds::members::{self, MemberStage};
 
@@ -15,7 +15,7 @@ pub(super) fn install_redis(seed: u64, shared: RedisMode) -> Option<RedisSetup> 
         RedisMode::Server | RedisMode::Log => 1,
         RedisMode::Cluster => 3,
     };
-    let redis = SimRedis::new(RandomStream::new(seed, 4), servers);
+    let redis = SimRedis::new(random_stream(seed, 4), servers);
     redis.install();
     Some(RedisSetup { redis, log: shared == RedisMode::Log })
 }

@@ -10,13 +10,14 @@ use crate::machine::{BrokerMachine, HostMachine};
 use crate::mirror::RedisSetup;
 use crate::network::SimNetwork;
 use crate::plan::RunPlan;
-use crate::random::RandomStream;
+use crate::random::random_stream;
 use crate::run_stats::RunStats;
 use crate::trace::TraceSink;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Instant;
 use strobe_wire::ids::HostId;
+use strobe_wire::random::SeededRandom;
 
 /// The whole state of one run.
 pub(crate) struct World<'a> {
@@ -34,9 +35,9 @@ pub(crate) struct World<'a> {
     /// The wall time of the run's beginning. Moving it makes all wall clocks jump.
     pub(super) base_ns: i64,
     /// Decides the details of machines and faults.
-    pub(super) rng: RandomStream,
+    pub(super) rng: SeededRandom,
     /// Decides how long the brokers' work takes.
-    pub(super) work_rng: RandomStream,
+    pub(super) work_rng: SeededRandom,
     pub(super) hosts: Vec<HostMachine>,
     pub(super) machines: BTreeMap<u64, BrokerMachine>,
     pub(super) network: SimNetwork,
@@ -53,7 +54,7 @@ pub(crate) struct World<'a> {
 
 /// The reads and writes made at the control plane, for the check of linearizability.
 pub(super) struct OperationHistory {
-    pub(super) rng: RandomStream,
+    pub(super) rng: SeededRandom,
     pub(super) operations: Vec<RegisterOperation>,
     /// The indices of the writes that were refused, and so must have had no effect.
     pub(super) refused: Vec<usize>,
@@ -61,7 +62,7 @@ pub(super) struct OperationHistory {
 
 impl OperationHistory {
     pub(super) fn new(seed: u64) -> Self {
-        Self { rng: RandomStream::new(seed, 5), operations: Vec::new(), refused: Vec::new() }
+        Self { rng: random_stream(seed, 5), operations: Vec::new(), refused: Vec::new() }
     }
 }
 

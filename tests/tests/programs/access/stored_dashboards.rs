@@ -5,6 +5,7 @@ use crate::access::support::{PATIENCE_S, StrobeSetup, TestStrobe, until_availabl
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use strobe_tests::{Folder, run, wait};
+use strobe_wire::random::SeededRandom;
 
 /// Its keys are not sorted, and its numbers would not survive a parser.
 const EXPORT: &str = r#"{
@@ -35,8 +36,8 @@ fn save(client: &HttpClient, title: &str, base_version: u64) -> u16 {
 
 /// Returns a dashboard that needs several Raft commands even when it is compressed.
 fn large_dashboard() -> Value {
-    let step = |seed: &u64| Some(seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1));
-    let noise = std::iter::successors(Some(1), step).take(50_000).map(|number| number.to_string());
+    let mut random = SeededRandom::new(1);
+    let noise = (0..50_000).map(|_| random.bits().to_string());
     json!({"uid": "large", "title": "Large", "noise": noise.collect::<Value>()})
 }
 

@@ -10,6 +10,7 @@ use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard};
 use strobe_tests::{Folder, escape, pause};
+use strobe_wire::random::SeededRandom;
 
 /// A log file with the application that writes it, and the way in which it is rotated.
 struct RotatedLog {
@@ -32,8 +33,6 @@ struct LogFileWriter {
     rotations: u64,
 }
 
-struct Dice(u64);
-
 /// Ends the threads that write and rotate, also when an assertion fails.
 struct StopOnDrop<'a>(&'a AtomicBool);
 
@@ -53,10 +52,10 @@ fn every_line_is_stored_once_and_in_order_whatever_is_killed() {
     let is_done = AtomicBool::new(false);
     std::thread::scope(|scope| {
         let _stop = StopOnDrop(&is_done);
-        scope.spawn(|| write_until(&logs, &is_done, Dice(seed + 1)));
-        scope.spawn(|| rotate_until(&logs, &is_done, Dice(seed + 2)));
+        scope.spawn(|| write_until(&logs, &is_done, SeededRandom::new(seed + 1)));
+        scope.spawn(|| rotate_until(&logs, &is_done, SeededRandom::new(seed + 2)));
 
-        let mut dice = Dice(seed);
+        let mut dice = SeededRandom::new(seed);
         for _ in 0..rounds {
             pause(dice.below(120));
             let victim = dice.below(5);
@@ -79,7 +78,7 @@ fn every_line_is_stored_once_and_in_order_whatever_is_killed() {
     });
 
     for log in &logs {
-        log.append(Dice(0), "the end");
+        log.append(SeededRandom::new(0), "the end");
         let last = format!("{} |= \"the end\"", log.selector());
         wait_for("the last line is stored", || !server.lines(&last).is_empty());
     }
@@ -105,7 +104,7 @@ impl RotatedLog {
     }
 
     /// Appends one record: a plain line, the same line several times, or a line with a stack trace.
-    fn append(&self, mut dice: Dice, what: &str) {
+    fn append(&self, mut dice: SeededRandom, what: &str) {
         let mut writer = self.writer();
         // Whole seconds give many lines one timestamp, also across rotations.
         let time = jiff::Timestamp::from_second(wall_ns() / 1_000_000_000).unwrap();
@@ -173,32 +172,24 @@ impl RotatedLog {
     }
 }
 
-impl Dice {
-    fn below(&mut self, bound: u64) -> u64 {
-        self.0 =
-            self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) % bound
-    }
-}
-
 impl Drop for StopOnDrop<'_> {
     fn drop(&mut self) {
         self.0.store(true, Ordering::Relaxed);
     }
 }
 
-fn write_until(logs: &[RotatedLog], is_done: &AtomicBool, mut dice: Dice) {
+fn write_until(logs: &[RotatedLog], is_done: &AtomicBool, mut dice: SeededRandom) {
     while !is_done.load(Ordering::Relaxed) {
         for log in logs {
             for _ in 0..dice.below(4) {
-                log.append(Dice(dice.below(1 << 30)), USUAL);
+                log.append(SeededRandom::new(dice.below(1 << 30)), USUAL);
             }
         }
         pause(10);
     }
 }
 
-fn rotate_until(logs: &[RotatedLog], is_done: &AtomicBool, mut dice: Dice) {
+fn rotate_until(logs: &[RotatedLog], is_done: &AtomicBool, mut dice: SeededRandom) {
     for log in logs.iter().cycle().take_while(|_| !is_done.load(Ordering::Relaxed)) {
         pause(dice.below(500));
         log.rotate();
@@ -208,7 +199,7 @@ fn rotate_until(logs: &[RotatedLog], is_done: &AtomicBool, mut dice: Dice) {
 /// Waits until a line that is written now is stored.
 fn wait_until_lines_flow(server: &Server, log: &RotatedLog) {
     let now_ns = wall_ns();
-    log.append(Dice(0), &format!("probe {now_ns}"));
+    log.append(SeededRandom::new(0), &format!("probe {now_ns}"));
     let query = escape(&format!("{} |= \"probe {now_ns}\"", log.selector()));
     let start_ns = now_ns - 2_000_000_000;
     let parameters = format!("query={query}&start={start_ns}&end={}", now_ns + 60_000_000_000);

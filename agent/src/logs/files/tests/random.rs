@@ -7,6 +7,7 @@ use std::fs::{self, File};
 use std::io::Write;
 use strobe_test_support::TestDir;
 use strobe_test_support::few_or_all;
+use strobe_wire::random::SeededRandom;
 
 #[test]
 fn every_line_is_stored_once_and_in_order() {
@@ -16,17 +17,6 @@ fn every_line_is_stored_once_and_in_order() {
     for seed in first..first + variable("STROBE_SEEDS", few_or_all(20, 60)) {
         println!("STROBE_SEED={seed}");
         run(seed);
-    }
-}
-
-pub(super) struct SplitMix(pub(super) u64);
-
-impl SplitMix {
-    pub(super) fn below(&mut self, bound: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ self.0 >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
-        usize::try_from((mixed ^ mixed >> 31) % bound as u64).unwrap()
     }
 }
 
@@ -60,19 +50,19 @@ enum RotationStep {
 }
 
 fn run(seed: u64) {
-    let mut random = SplitMix(seed);
+    let mut random = SeededRandom::new(seed);
     let dir = if seed % 8 == 7 { TestDir::new("files") } else { TestDir::in_memory("files") };
-    let mut rig = Rig::in_dir(dir, ["*.log", "*.log*"][random.below(2)]);
-    rig.has_inotify = random.below(4) > 0;
-    rig.open_files_max = [2, 16][random.below(2)];
+    let mut rig = Rig::in_dir(dir, ["*.log", "*.log*"][random.index(2)]);
+    rig.has_inotify = random.index(4) > 0;
+    rig.open_files_max = [2, 16][random.index(2)];
     let mut logs = ["a.log", "b.log"].map(|name| RotatedLog {
         name,
         file: rig.open(name),
-        header: "the same header in every file\n".repeat([0, 1, 200][random.below(3)]),
+        header: "the same header in every file\n".repeat([0, 1, 200][random.index(3)]),
         written: String::new(),
         line_count: 0,
-        is_copied: random.below(2) == 0,
-        compressed_from: [1, 2, usize::MAX][random.below(3)],
+        is_copied: random.index(2) == 0,
+        compressed_from: [1, 2, usize::MAX][random.index(3)],
         rotation_count: 0,
         steps: VecDeque::new(),
     });
@@ -81,19 +71,19 @@ fn run(seed: u64) {
     rig.start();
 
     for _ in 0..300 {
-        let log = &mut logs[random.below(2)];
-        match (random.below(20), rig.follower.is_some()) {
-            (0..5, _) => log.write([1, 1, 3, 20, 20, 1500][random.below(6)]),
+        let log = &mut logs[random.index(2)];
+        match (random.index(20), rig.follower.is_some()) {
+            (0..5, _) => log.write([1, 1, 3, 20, 20, 1500][random.index(6)]),
             (5..12, _) => log.rotate(&rig),
             (12, true) => {
                 rig.link = [BrokerLink::Up, BrokerLink::LosesAcknowledgements, BrokerLink::Down]
-                    [random.below(3)];
+                    [random.index(3)];
             }
-            (13, true) if random.below(3) == 0 => rig.stop(),
+            (13, true) if random.index(3) == 0 => rig.stop(),
             (13, true) => rig.kill(),
             (12 | 13, false) => rig.launch(),
             (14, true) => rig.step(),
-            (_, true) => rig.run_for([100, 100, 100, 600, 3000, 20_000][random.below(6)]),
+            (_, true) => rig.run_for([100, 100, 100, 600, 3000, 20_000][random.index(6)]),
             (_, false) => {}
         }
     }

@@ -1,7 +1,6 @@
 //! A program that writes and rolls its log, and may act between any two system calls of the follower.
 //! `STROBE_SEED` is the first seed, and `STROBE_SEEDS` their number.
 
-use super::random::SplitMix;
 use super::rig::{Rig, assert_same, gzip, lines};
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -10,6 +9,7 @@ use std::io::Write;
 use std::ops::Range;
 use std::path::PathBuf;
 use strobe_test_support::{TestDir, few_or_all};
+use strobe_wire::random::SeededRandom;
 
 #[test]
 fn every_line_is_stored_once_whenever_the_rotator_acts() {
@@ -31,7 +31,7 @@ fn a_copy_that_was_listed_half_written_splits_no_line() {
 fn before_system_call() {
     ROTATOR.with_borrow_mut(|rotator| {
         if let Some(rotator) = rotator
-            && rotator.random.below(rotator.calls_per_turn) == 0
+            && rotator.random.index(rotator.calls_per_turn) == 0
         {
             rotator.take_turn();
         }
@@ -41,7 +41,7 @@ fn before_system_call() {
 struct Rotator {
     dir: PathBuf,
     steps: VecDeque<RotatorStep>,
-    random: SplitMix,
+    random: SeededRandom,
     calls_per_turn: usize,
 }
 
@@ -66,7 +66,7 @@ struct RollingPolicy {
 }
 
 fn run(seed: u64) {
-    let mut random = SplitMix(seed);
+    let mut random = SeededRandom::new(seed);
     let pattern = [
         "app.log.N",
         "app.N.log",
@@ -74,14 +74,14 @@ fn run(seed: u64) {
         "appN.log",
         "archive/app-N.log",
         "2026-12/app-2026-12-28-N.log",
-    ][random.below(6)];
+    ][random.index(6)];
     let policy = RollingPolicy {
         pattern,
-        shifts: random.below(2) == 0,
-        copies: pattern == "app.log.N" && random.below(2) == 0,
-        compresses: random.below(3) > 0,
+        shifts: random.index(2) == 0,
+        copies: pattern == "app.log.N" && random.index(2) == 0,
+        compresses: random.index(3) > 0,
     };
-    let glob = ["app.log", "*.log", "**/*.log", "**/app*"][random.below(4)];
+    let glob = ["app.log", "*.log", "**/*.log", "**/app*"][random.index(4)];
     println!("STROBE_SEED={seed}: {glob}, {policy:?}");
 
     // Unlike tmpfs, a disk gives inode numbers out again.
@@ -89,7 +89,7 @@ fn run(seed: u64) {
         if seed % 8 == 7 { TestDir::new("files") } else { TestDir::in_memory("files") },
         glob,
     );
-    rig.has_inotify = random.below(4) > 0;
+    rig.has_inotify = random.index(4) > 0;
     rig.write("app.log", 0..1);
     rig.start();
 
@@ -100,20 +100,20 @@ fn run(seed: u64) {
             if write == 2 {
                 steps.extend(policy.roll(number));
             }
-            let end = count + [1, 5, 400][random.below(3)];
+            let end = count + [1, 5, 400][random.index(3)];
             steps.push_back(RotatorStep::Write(std::mem::replace(&mut count, end)..end));
         }
     }
-    let calls_per_turn = [3, 10, 40][random.below(3)];
+    let calls_per_turn = [3, 10, 40][random.index(3)];
     ROTATOR.set(Some(Rotator {
         dir: rig.path(""),
         steps,
-        random: SplitMix(!seed),
+        random: SeededRandom::new(!seed),
         calls_per_turn,
     }));
 
     while ROTATOR.with_borrow_mut(|rotator| rotator.as_mut().unwrap().take_turn()) {
-        if random.below(12) == 0 {
+        if random.index(12) == 0 {
             println!("kill");
             rig.kill();
             rig.launch();
@@ -159,7 +159,7 @@ impl Rotator {
     fn take_turn(&mut self) -> bool {
         let path = |name: &str| self.dir.join(name);
         let open = |name: &str| File::options().create(true).append(true).open(path(name)).unwrap();
-        let count = [1, 1, 1, 2, 4, 12][self.random.below(6)].min(self.steps.len());
+        let count = [1, 1, 1, 2, 4, 12][self.random.index(6)].min(self.steps.len());
         for step in self.steps.drain(..count) {
             println!("{step:?}");
             match step {

@@ -7,6 +7,7 @@ use std::fs;
 use std::ops::Range;
 use strobe_test_support::TestDir;
 use strobe_wire::logs::{ENTRY_TEXT_BYTES_MAX, LogLevel};
+use strobe_wire::random::SeededRandom;
 
 /// Appends entries, given as lines of `NAME=value`, to a journal file.
 fn append(file: &Path, entries: &[String], is_compact: bool) {
@@ -193,11 +194,10 @@ fn any_damage_is_survived() {
     let opened = fs::File::options().write(true).open(&file).unwrap();
     opened.set_len(used as u64).unwrap();
 
-    let mut random = 1_usize;
+    let mut random = SeededRandom::new(1);
     for round in 0..300 {
-        random = random.wrapping_mul(1_103_515_245).wrapping_add(12_345) % (1 << 31);
         let at =
-            if round % 4 == 0 { random / 7 % 208 } else { objects + random / 7 % (used - objects) };
+            if round % 4 == 0 { random.index(208) } else { objects + random.index(used - objects) };
         let write =
             |byte| std::os::unix::fs::FileExt::write_all_at(&opened, &[byte], at as u64).unwrap();
         write([0, 1, 0x80, 0xff, 0x10][round % 5]);

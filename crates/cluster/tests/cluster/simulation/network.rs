@@ -1,13 +1,13 @@
 //! A network that loses, doubles, delays and reorders messages, and parts: each direction by itself.
 
-use super::dice::Die;
 use std::collections::BTreeMap;
+use strobe_wire::random::SeededRandom;
 
 /// What is under way. Times are milliseconds of the world's clock.
 #[derive(Debug)]
 pub(crate) struct Network {
     flying: BTreeMap<(u64, u64), Flying>,
-    die: Die,
+    die: SeededRandom,
     count: u64,
     pub(crate) loss_percent: u64,
     pub(crate) delay_ms: u64,
@@ -26,7 +26,7 @@ pub(crate) struct Flying {
 }
 
 impl Network {
-    pub(crate) fn new(die: Die) -> Self {
+    pub(crate) fn new(die: SeededRandom) -> Self {
         Self {
             flying: BTreeMap::new(),
             die,

@@ -5,7 +5,7 @@ mod end;
 mod harm;
 mod tally;
 
-use super::dice::Die;
+use super::dice::new_die;
 use super::network::{Flying, Network};
 use super::oracle::Oracle;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,13 +16,14 @@ use strobe_cluster::{
     ClusterNode, CommandId, NodeConfig, NodeError, NodeEvent, NodeIdentity, NodeOutput, NodeRole,
     PlantedBug, ProposalOutcome, RaftStore, ReadTicket, StoreError,
 };
+use strobe_wire::random::SeededRandom;
 pub(crate) use tally::Tally;
 
 /// One run.
 pub(crate) struct World {
     now: u64,
     start: Instant,
-    die: Die,
+    die: SeededRandom,
     network: Network,
     brokers: BTreeMap<u64, Broker>,
     /// Joined or about to; the disk's number is the key.
@@ -65,8 +66,8 @@ impl World {
         let mut world = Self {
             now: 1_000,
             start: Instant::now(),
-            die: Die::new(seed, 1),
-            network: Network::new(Die::new(seed, 2)),
+            die: new_die(seed, 1),
+            network: Network::new(new_die(seed, 2)),
             brokers: BTreeMap::new(),
             joining: BTreeMap::new(),
             disk_next: 1,

@@ -4,9 +4,9 @@
 //! `STROBE_LOGQL_SEEDS` sets the number of seeds.
 
 use super::cluster::*;
-use super::model::SeededDice;
 use crate::*;
 use strobe_wire::logs::{LogEntry, LogLevel, LogMetadata, MetadataField};
+use strobe_wire::random::SeededRandom;
 
 const KEYS: &[&str] = &[
     "a",
@@ -144,7 +144,7 @@ fn classes_of_lines_give_the_results_of_single_lines() {
     let seeds = std::env::var("STROBE_LOGQL_SEEDS").map_or(12, |text| text.parse().unwrap());
     let mut answered = 0;
     for seed in 0..seeds {
-        let dice = &mut SeededDice(seed);
+        let dice = &mut SeededRandom::new(seed);
         let mut cluster = TestCluster::new(1);
         fill(&mut cluster, dice);
         for _ in 0..30 {
@@ -162,7 +162,7 @@ fn classes_of_lines_give_the_results_of_single_lines() {
     assert!(answered > seeds * 30, "only {answered} queries had a result");
 }
 
-fn fill(cluster: &mut TestCluster, dice: &mut SeededDice) {
+fn fill(cluster: &mut TestCluster, dice: &mut SeededRandom) {
     // Free text makes many templates. If they have few structures, the block gets layouts.
     let has_free_text = dice.below(3) > 0;
     let skeletons = (0..if has_free_text { 12 } else { 40 }).map(|_| match skeleton(dice) {
@@ -187,8 +187,8 @@ fn fill(cluster: &mut TestCluster, dice: &mut SeededDice) {
         let mut run = run_of(labels, source, 0, &[]);
         for index in 0..400 {
             // Some skeletons are frequent, so that their constants become fixed text, and some are rare.
-            let bound = 1 + dice.below(skeletons.len() as u64);
-            let text = with_digits(&skeletons[usize::try_from(dice.below(bound)).unwrap()], dice);
+            let bound = 1 + dice.below(skeletons.len());
+            let text = with_digits(&skeletons[dice.index(bound)], dice);
             let text: Vec<u8> =
                 text.bytes().map(|byte| if byte == b'~' { 0xff } else { byte }).collect();
             let mut metadata = Vec::new();
@@ -223,14 +223,13 @@ fn fill(cluster: &mut TestCluster, dice: &mut SeededDice) {
     cluster.append(1, &run_of(r#"{app="xx"}"#, 9, 0, &entries));
 }
 
-fn skeleton(dice: &mut SeededDice) -> String {
+fn skeleton(dice: &mut SeededRandom) -> String {
     let mut text = match dice.below(10) {
         0 => dice.pick(&["", " ", "[INFO] a=#", "[#,#]", "# a=#", " {}"]).to_owned(),
         1..=3 => Vec::from_iter((0..=dice.below(4)).map(|_| logfmt_pair(dice))).join(" "),
         _ => json_object(dice, 2),
     };
-    let place =
-        text.floor_char_boundary(usize::try_from(dice.below(text.len() as u64 + 1)).unwrap());
+    let place = text.floor_char_boundary(dice.index(text.len() + 1));
     match dice.below(14) {
         0 => text.truncate(place),
         1 => text.insert(place, dice.pick(&['"', '\\', '#', ' ', '=', '}', ','])),
@@ -239,7 +238,7 @@ fn skeleton(dice: &mut SeededDice) -> String {
     text
 }
 
-fn json_object(dice: &mut SeededDice, depth: u32) -> String {
+fn json_object(dice: &mut SeededRandom, depth: u32) -> String {
     let members = (0..=dice.below(4)).map(|_| {
         let value = match dice.below(16) {
             0 => dice
@@ -255,7 +254,7 @@ fn json_object(dice: &mut SeededDice, depth: u32) -> String {
     format!("{{{}}}", Vec::from_iter(members).join(","))
 }
 
-fn logfmt_pair(dice: &mut SeededDice) -> String {
+fn logfmt_pair(dice: &mut SeededRandom) -> String {
     let key = dice.pick(KEYS);
     match dice.below(8) {
         0 => key.to_owned(),
@@ -265,7 +264,7 @@ fn logfmt_pair(dice: &mut SeededDice) -> String {
     }
 }
 
-fn with_digits(skeleton: &str, dice: &mut SeededDice) -> String {
+fn with_digits(skeleton: &str, dice: &mut SeededRandom) -> String {
     let letters = skeleton.replace('%', "%%%");
     let fill = |letter| match letter {
         '#' => char::from(dice.pick(b"0123455789")),
@@ -275,7 +274,7 @@ fn with_digits(skeleton: &str, dice: &mut SeededDice) -> String {
     letters.chars().map(fill).collect()
 }
 
-fn stages(dice: &mut SeededDice) -> String {
+fn stages(dice: &mut SeededRandom) -> String {
     let mut stages = dice.pick(PARSERS).to_owned();
     for index in 0..dice.pick(&[0, 1, 1, 1, 2]) {
         let joint = if index == 0 { "|" } else { dice.pick(&["|", "or", "and"]) };
@@ -285,7 +284,7 @@ fn stages(dice: &mut SeededDice) -> String {
 }
 
 /// Returns whether the query had a result.
-fn check_query(cluster: &TestCluster, dice: &mut SeededDice, seed: u64) -> bool {
+fn check_query(cluster: &TestCluster, dice: &mut SeededRandom, seed: u64) -> bool {
     let log = format!(
         "{} SLOW {}",
         dice.pick(&[r#"{app=~"."}"#, r#"{app=~"."}"#, r#"{app="z"}"#]),

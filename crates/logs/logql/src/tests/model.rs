@@ -6,8 +6,7 @@ use super::cluster::*;
 use crate::*;
 use std::collections::BTreeMap;
 use strobe_wire::logs::{LogEntry, LogLevel};
-
-pub(super) struct SeededDice(pub(super) u64);
+use strobe_wire::random::SeededRandom;
 
 /// One entry. The list of them is sorted by key.
 struct ModelEntry {
@@ -18,27 +17,11 @@ struct ModelEntry {
     text: String,
 }
 
-impl SeededDice {
-    pub(super) fn below(&mut self, bound: u64) -> u64 {
-        self.0 =
-            self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) % bound
-    }
-
-    pub(super) fn seconds(&mut self, bound: u64) -> i64 {
-        self.below(bound).cast_signed()
-    }
-
-    pub(super) fn pick<T: Copy>(&mut self, all: &[T]) -> T {
-        all[usize::try_from(self.below(all.len() as u64)).unwrap()]
-    }
-}
-
 #[test]
 fn a_cluster_answers_like_one_list_of_its_entries() {
     let seeds = std::env::var("STROBE_LOGQL_SEEDS").map_or(12, |text| text.parse().unwrap());
     for seed in 0..seeds {
-        let dice = &mut SeededDice(seed);
+        let dice = &mut SeededRandom::new(seed);
         let mut cluster = TestCluster::new(3);
         let entries = fill(&mut cluster, dice);
 
@@ -53,17 +36,17 @@ fn a_cluster_answers_like_one_list_of_its_entries() {
     }
 }
 
-fn fill(cluster: &mut TestCluster, dice: &mut SeededDice) -> Vec<ModelEntry> {
+fn fill(cluster: &mut TestCluster, dice: &mut SeededRandom) -> Vec<ModelEntry> {
     let mut all = Vec::new();
     for source in 0..4 {
         let mut position = 0;
         for _ in 0..8 {
             let first = all.len();
             for index in 0..=dice.below(6) {
-                let value = dice.below(50) as f64 - 9.0;
+                let value = f64::from(dice.below(50)) - 9.0;
                 let text = format!("v={value} id={source}.{}", position + index);
                 let level = dice.pick(&[LogLevel::Info, LogLevel::Error]);
-                all.push(ModelEntry { second: dice.seconds(60), source, level, value, text });
+                all.push(ModelEntry { second: dice.below(60_i64), source, level, value, text });
             }
 
             let entries = all[first..]
@@ -81,14 +64,19 @@ fn fill(cluster: &mut TestCluster, dice: &mut SeededDice) -> Vec<ModelEntry> {
     all
 }
 
-fn check_metric_query(cluster: &TestCluster, all: &[ModelEntry], dice: &mut SeededDice, seed: u64) {
+fn check_metric_query(
+    cluster: &TestCluster,
+    all: &[ModelEntry],
+    dice: &mut SeededRandom,
+    seed: u64,
+) {
     let function = dice.pick(&FUNCTIONS);
     let by = dice.pick(&["host", "detected_level"]);
     let word = dice.pick(&["", "1"]);
-    let width = 1 + dice.seconds(30);
-    let offset = dice.seconds(4);
-    let step = 1 + dice.seconds(12);
-    let start = dice.seconds(30);
+    let width = 1 + dice.below(30_i64);
+    let offset = dice.below(4_i64);
+    let step = 1 + dice.below(12_i64);
+    let start = dice.below(30_i64);
     let lines = format!(r#"{{app="x"}} |= "{word}""#);
     let values = format!("{lines} | logfmt v | unwrap v");
     let window = format!("[{width}s] offset {offset}s");
@@ -154,7 +142,7 @@ fn naive(function: &str, window: &[&ModelEntry], seconds: f64) -> f64 {
     }
 }
 
-fn check_pages(cluster: &TestCluster, all: &[ModelEntry], dice: &mut SeededDice, seed: u64) {
+fn check_pages(cluster: &TestCluster, all: &[ModelEntry], dice: &mut SeededRandom, seed: u64) {
     for direction in [Direction::Forward, Direction::Backward] {
         let limit = dice.pick(&[3, 7, 50]);
         let mut request = PageQuery { direction, limit, ..page(r#"{app="x"} != "2""#) };

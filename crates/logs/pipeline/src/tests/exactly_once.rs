@@ -5,8 +5,7 @@
 use super::*;
 use std::collections::BTreeMap;
 use strobe_wire::logs::{ENTRY_TEXT_BYTES_MAX, PositionSet, PositionUnit};
-
-pub(super) struct Random(pub(super) u64);
+use strobe_wire::random::SeededRandom;
 
 /// What a broker keeps of the entries that it is sent.
 #[derive(Default)]
@@ -19,7 +18,7 @@ struct Stored {
 fn every_line_arrives_exactly_once() {
     let seeds = std::env::var("STROBE_SEEDS").map_or(250, |seeds| seeds.parse().unwrap());
     for seed in 0..seeds {
-        let mut random = Random(seed);
+        let mut random = SeededRandom::new(seed);
         let file = random_file(&mut random);
         let multiline = random.pick(&["auto", "auto", "auto", "off", "^2"]);
         let options = PipelineOptions { multiline: Some(multiline.into()), ..Default::default() };
@@ -28,7 +27,7 @@ fn every_line_arrives_exactly_once() {
             continue;
         }
 
-        let flushes_lines = random.below(2) == 0;
+        let flushes_lines = random.index(2) == 0;
         let stored = read_with_restarts(&options, &file, flushes_lines, &mut random);
         let mut expected = lines_of(&whole.entries);
         let mut actual = lines_of(&stored.entries);
@@ -48,7 +47,7 @@ fn every_line_arrives_exactly_once() {
 #[test]
 fn one_reading_gives_the_lines_that_were_written() {
     for seed in 0..100 {
-        let mut random = Random(seed);
+        let mut random = SeededRandom::new(seed);
         let written: Vec<_> = (0..50).map(|_| random.pick(LINES)).collect();
         let lines = lines_of(&read(written.join("\r\n") + "\n").entries);
         let texts: Vec<_> = lines.iter().map(|line| str::from_utf8(&line.text).unwrap()).collect();
@@ -64,10 +63,10 @@ fn a_malformed_state_is_refused_or_harmless() {
         assert_eq!(DecoderState::decode(&mut &encoded[..length]), None);
     }
 
-    let mut random = Random(0);
+    let mut random = SeededRandom::new(0);
     for _ in 0..500 {
         let mut damaged = encoded.clone();
-        damaged[random.below(encoded.len())] = random.byte();
+        damaged[random.index(encoded.len())] = random.byte();
         if let Some(state) = DecoderState::decode(&mut damaged.as_slice()) {
             let mut decoder = FileDecoder::new(config(&PipelineOptions::default()), state);
             decoder.push(b"2026-01-02T03:04:05Z stdout F b\nc\n", backlog(), &mut |_| {});
@@ -79,7 +78,7 @@ fn read_with_restarts(
     options: &PipelineOptions,
     file: &[u8],
     flushes_lines: bool,
-    random: &mut Random,
+    random: &mut SeededRandom,
 ) -> Stored {
     let config = config(options);
     let mut stored = Stored::default();
@@ -92,15 +91,15 @@ fn read_with_restarts(
 
     let piece_max = random.pick(&[3, 40, 400]).max(file.len() / 50);
     while offset < file.len() {
-        let times = ReadTimes { is_live: random.below(2) == 0, ..backlog() };
+        let times = ReadTimes { is_live: random.index(2) == 0, ..backlog() };
         let mut emit = |decoded: DecodedEntry<'_>| {
             in_flight.push(OwnedEntry::new(decoded.channel, decoded.placed));
         };
-        let end = file.len().min(offset + random.below(piece_max + 1));
+        let end = file.len().min(offset + random.index(piece_max + 1));
         decoder.push(&file[offset..end], times, &mut emit);
         offset = end;
 
-        match random.below(12) {
+        match random.index(12) {
             0 => decoder.flush_record(&mut emit),
             1 if flushes_lines => decoder.flush_line(times, &mut emit),
             2..5 => {
@@ -110,13 +109,13 @@ fn read_with_restarts(
                 states.push(DecoderState::decode(&mut encoded.as_slice()).unwrap());
                 assert_eq!(states.last(), Some(&decoder.state()));
             }
-            5 if restarts > 0 && random.below(file.len() / piece_max / 40 + 1) == 0 => {
+            5 if restarts > 0 && random.index(file.len() / piece_max / 40 + 1) == 0 => {
                 restarts -= 1;
                 in_flight
                     .drain(..)
-                    .filter(|_| random.below(2) == 0)
+                    .filter(|_| random.index(2) == 0)
                     .for_each(|entry| stored.append(&entry));
-                let back = if random.below(2) == 0 { 0 } else { random.below(states.len()) };
+                let back = if random.index(2) == 0 { 0 } else { random.index(states.len()) };
                 let state = states[states.len() - 1 - back];
                 decoder = FileDecoder::new(config.clone(), state);
                 offset = state.file_offset().try_into().unwrap();
@@ -180,25 +179,25 @@ fn rejoin(mut pieces: Vec<Line>, expected: &[Line], whole: &[OwnedEntry], seed: 
     lines
 }
 
-fn random_file(random: &mut Random) -> Vec<u8> {
-    let kind = random.below(6);
-    let has_long_lines = random.below(12) == 0;
+fn random_file(random: &mut SeededRandom) -> Vec<u8> {
+    let kind = random.index(6);
+    let has_long_lines = random.index(12) == 0;
     let mut file = Vec::new();
-    for _ in 0..random.below(40) {
+    for _ in 0..random.index(40) {
         let mut line = random.pick(LINES).to_owned();
-        if has_long_lines && random.below(8) == 0 {
+        if has_long_lines && random.index(8) == 0 {
             let share = random.pick(&[1, 1, 2]);
             line = "x"
                 .repeat(ENTRY_TEXT_BYTES_MAX / share - 2 + random.pick(&[0, 1, 2, 3, 4, 5, 9000]));
         }
         let stream = random.pick(&["stdout", "stderr"]);
-        let is_partial = random.below(3) == 0;
+        let is_partial = random.index(3) == 0;
         match kind {
-            0 if random.below(10) > 0 => {
+            0 if random.index(10) > 0 => {
                 let tag = if is_partial { 'P' } else { 'F' };
                 line = format!("2026-01-02T03:04:05Z {stream} {tag} {line}");
             }
-            1 if random.below(10) > 0 => {
+            1 if random.index(10) > 0 => {
                 let end =
                     if is_partial { "" } else { random.pick(&["\\n", "\\r\\n", "\\nmore\\n"]) };
                 let log = line.replace('"', "\\\"").replace('\t', "\\t");
@@ -226,18 +225,18 @@ fn random_file(random: &mut Random) -> Vec<u8> {
         );
     }
 
-    file.truncate(file.len().saturating_sub(random.below(3)));
+    file.truncate(file.len().saturating_sub(random.index(3)));
     if kind == 2 {
         let mark = random.pick(&["\u{feff}", "ab"]);
-        file = utf16(&format!("{mark}{}", String::from_utf8_lossy(&file)), random.below(2) == 0);
-    } else if random.below(5) == 0 {
+        file = utf16(&format!("{mark}{}", String::from_utf8_lossy(&file)), random.index(2) == 0);
+    } else if random.index(5) == 0 {
         file.splice(
             0..0,
             random.pick(&[&b"\xef\xbb\xbf"[..], b"\xef\xbb", b"\0\0\0", b"a\0b"]).iter().copied(),
         );
     }
     for _ in 0..random.pick(&[0, 0, 3, 30]).min(file.len()) {
-        let at = random.below(file.len());
+        let at = random.index(file.len());
         file[at] = random.byte();
     }
     file
@@ -266,28 +265,6 @@ impl Stored {
             },
         );
         self.entries[first_new..].iter().for_each(|piece| coverage.insert(piece.start..piece.end));
-    }
-}
-
-impl Random {
-    /// SplitMix64.
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ self.0 >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ mixed >> 31
-    }
-
-    pub(super) fn byte(&mut self) -> u8 {
-        self.next().to_le_bytes()[0]
-    }
-
-    fn below(&mut self, bound: usize) -> usize {
-        (self.next() % bound as u64).try_into().unwrap()
-    }
-
-    fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
-        choices[self.below(choices.len())]
     }
 }
 

@@ -1,8 +1,9 @@
 //! Line endings, encodings, holes, long lines and binary files.
 
-use super::exactly_once::{Random, utf16};
+use super::exactly_once::utf16;
 use super::*;
 use strobe_wire::logs::ENTRY_TEXT_BYTES_MAX;
+use strobe_wire::random::SeededRandom;
 
 #[test]
 fn lines_lose_their_endings_and_nothing_else() {
@@ -71,7 +72,7 @@ fn a_flushed_line_gains_only_its_rest() {
 
 #[test]
 fn binary_files_are_reported_and_not_emitted() {
-    let mut random = Random(1);
+    let mut random = SeededRandom::new(1);
     let noise: Vec<u8> = (0..5000).map(|_| random.byte()).collect();
     let logins = [&b"\x07\0\0\0\x10\x27\0\0pts/0"[..], &[0; 27], b"root", &[0; 300], b"\n\x65"]
         .concat()

@@ -7,6 +7,7 @@ use crate::*;
 use std::fs;
 use std::path::Path;
 use strobe_test_support::TestDir;
+use strobe_wire::random::SeededRandom;
 
 fn flip(path: &Path, offset: usize) {
     let mut bytes = fs::read(path).unwrap();
@@ -236,10 +237,10 @@ fn a_newer_format_is_refused_and_left_alone() {
 #[test]
 fn changes_below_the_checksums_cause_no_panic() {
     let dir = TestDir::in_memory("log-fuzz").absent();
-    let mut random = TestRandom(1);
+    let mut random = SeededRandom::new(1);
     for _ in 0..std::env::var("STROBE_FUZZ_INPUTS").map_or(100, |count| count.parse().unwrap()) {
-        let length = 4 + 3 * random.below(2);
-        let input: Vec<_> = (0..length).map(|_| u8::try_from(random.below(256)).unwrap()).collect();
+        let length = 4 + 3 * random.index(2);
+        let input: Vec<_> = (0..length).map(|_| u8::try_from(random.index(256)).unwrap()).collect();
         println!("{input:?}");
         fuzz_files(&dir, &input);
     }

@@ -1,6 +1,6 @@
 //! A disk hook that fails calls, stops at any call, and knows what a power loss may leave.
 
-use super::support::{TestRandom, files};
+use super::support::files;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -8,9 +8,10 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use strobe_journal::disk::{self, CallOutcome, DiskCall};
+use strobe_wire::random::SeededRandom;
 
 pub(super) struct FaultyDisk {
-    pub(super) random: TestRandom,
+    pub(super) random: SeededRandom,
     /// One call in this many fails; none if it is 0.
     pub(super) failure_rate: usize,
     /// The calls until the process dies. From then on all calls fail.
@@ -22,7 +23,7 @@ pub(super) struct FaultyDisk {
 }
 
 impl FaultyDisk {
-    pub(super) fn install(random: TestRandom) -> Rc<RefCell<Self>> {
+    pub(super) fn install(random: SeededRandom) -> Rc<RefCell<Self>> {
         let disk = Rc::new(RefCell::new(Self {
             random,
             failure_rate: 0,
@@ -52,7 +53,7 @@ impl FaultyDisk {
             if let Some((current, _)) = self.names.iter().find(|(_, each)| **each == inode)
                 && let Some(unsynced) = fs::read(current).unwrap().strip_prefix(bytes.as_slice())
             {
-                bytes.extend_from_slice(&unsynced[..self.random.below(unsynced.len() + 1)]);
+                bytes.extend_from_slice(&unsynced[..self.random.index(unsynced.len() + 1)]);
             }
             image.insert(path, bytes);
         }
@@ -80,13 +81,13 @@ impl FaultyDisk {
 
         match call {
             DiskCall::Write(_, bytes) if self.random.one_in(2) => {
-                return CallOutcome::Short(self.random.below(bytes + 1) as u64);
+                return CallOutcome::Short(self.random.index(bytes + 1) as u64);
             }
             // A sync that fails may have reached the disk all the same.
             DiskCall::Sync(_) | DiskCall::SyncDir(_) if self.random.one_in(2) => self.apply(call),
             _ => {}
         }
-        CallOutcome::Fail([ErrorKind::StorageFull, ErrorKind::Other][self.random.below(2)])
+        CallOutcome::Fail([ErrorKind::StorageFull, ErrorKind::Other][self.random.index(2)])
     }
 
     fn apply(&mut self, call: DiskCall<'_>) {

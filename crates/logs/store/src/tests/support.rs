@@ -158,27 +158,6 @@ pub(super) fn is_on_disk(dir: &Path, text: &str) -> bool {
     files(dir).iter().any(|path| has_text(std::fs::read(path).unwrap()))
 }
 
-/// SplitMix64.
-#[derive(Clone, Debug)]
-pub(super) struct TestRandom(pub(super) u64);
-
-impl TestRandom {
-    pub(super) fn below(&mut self, bound: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ self.0 >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
-        usize::try_from((mixed ^ mixed >> 31) % bound as u64).unwrap()
-    }
-
-    pub(super) fn one_in(&mut self, count: usize) -> bool {
-        self.below(count) == 0
-    }
-
-    pub(super) fn seconds_ns(&mut self, bound: usize) -> i64 {
-        i64::try_from(self.below(bound)).unwrap() * SECOND_NS
-    }
-}
-
 pub(super) const START_NS: i64 = 1_800_000_000 * SECOND_NS;
 pub(super) const SMALL: StoreSizes = StoreSizes {
     head_bytes: 8 << 10,

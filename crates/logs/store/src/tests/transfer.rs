@@ -4,6 +4,7 @@ use super::support::*;
 use crate::*;
 use std::sync::mpsc::sync_channel;
 use strobe_test_support::TestDir;
+use strobe_wire::random::SeededRandom;
 
 /// Returns a store with the lines 0..300 of "api", in a compact segment, a plain one and the head.
 fn sender(dir: &TestDir) -> TestStore {
@@ -136,11 +137,11 @@ fn only_the_retention_of_stored_streams_is_compared() {
 fn changed_bytes_neither_panic_nor_stop_the_receiver() {
     let [from, _] = dirs();
     let segments = encoded(&sender(&from));
-    let mut random = TestRandom(1);
+    let mut random = SeededRandom::new(1);
     for _ in 0..500 {
-        let mut bytes = segments[random.below(segments.len())].clone();
-        let at = random.below(bytes.len());
-        bytes[at] ^= 1 << random.below(8);
+        let mut bytes = segments[random.index(segments.len())].clone();
+        let at = random.index(bytes.len());
+        bytes[at] ^= 1 << random.index(8);
         if PortableSegment::decode(&bytes).is_some() {
             let [_, to] = dirs();
             let mut test = TestStore::open(&to);

@@ -9,6 +9,7 @@ use strobe_promql::{
     QueryEngine, QueryError, QueryLimits,
 };
 use strobe_wire::ids::{BootId, HostId};
+use strobe_wire::random::SeededRandom;
 use strobe_wire::schema::{Column, ColumnKind, STALE, Schema};
 
 pub(super) struct TwoStores {
@@ -22,7 +23,7 @@ pub(super) struct TwoStores {
     hosts: Vec<TestHost>,
     /// Writes that are on their way, and when they arrive.
     delayed: Vec<(i64, DelayedWrite)>,
-    random: u64,
+    random: SeededRandom,
     _places: [Place; 2],
 }
 
@@ -84,16 +85,13 @@ impl TwoStores {
             writers: [first, second],
             hosts: (0..4).map(host).collect(),
             delayed: Vec::new(),
-            random: seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1,
+            random: SeededRandom::new(seed),
             _places: places,
         }
     }
 
     pub(super) fn below(&mut self, bound: i64) -> i64 {
-        self.random ^= self.random << 13;
-        self.random ^= self.random >> 7;
-        self.random ^= self.random << 17;
-        (self.random >> 8).cast_signed() % bound
+        self.random.below(bound)
     }
 
     pub(super) fn run_for(&mut self, seconds: i64) {

@@ -651,11 +651,10 @@ mod tests {
     /// the same in pages, a gauge that is the counter and a little, one that stands still.
     #[test]
     fn columns_that_move_alike_are_stored_once() {
-        let mut seed = 1_u64;
+        let mut random = strobe_wire::random::SeededRandom::new(1);
         let (mut counter, mut table) = (0, Vec::new());
         for row in 0..600 {
-            seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-            counter += 1000 + (seed >> 54);
+            counter += 1000 + random.below(1024);
             let values = [row * 1000, counter, counter * 4096 + 77, counter + row % 3, 5, u64::MAX];
             let time = i64::try_from(row * 1000).unwrap();
             table.push((time, values.into_iter().map(Some).collect::<Vec<_>>()));

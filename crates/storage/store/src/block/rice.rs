@@ -187,11 +187,10 @@ mod tests {
 
     #[test]
     fn noise_takes_little_more_than_its_bits() {
-        let mut seed = 1_u64;
+        let mut random = strobe_wire::random::SeededRandom::new(1);
         let mut writer = RiceWriter::new(10);
         for _ in 0..600 {
-            seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-            writer.put(seed >> 54);
+            writer.put(random.below(1024));
         }
         // Ten bits of noise each.
         assert!(writer.finish().len() < 600 * 11 / 8);

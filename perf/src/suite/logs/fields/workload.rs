@@ -4,10 +4,10 @@
 
 use crate::suite::logs::corpus::CorpusEntry;
 use crate::suite::logs::loki_push::PushRequests;
-use crate::suite::queries::fleet::SeededRandom;
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
+use strobe_wire::random::SeededRandom;
 
 /// The requests, and what their lines say.
 pub(super) struct FieldWorkload {
@@ -32,14 +32,13 @@ pub(super) struct RequestEvent {
 
 impl FieldWorkload {
     pub(super) fn generate(lines: u32, time_ns: Range<i64>) -> io::Result<Self> {
-        let random = &mut SeededRandom(lines.into());
+        let random = &mut SeededRandom::new(lines.into());
         let mut requests = PushRequests::default();
         let mut events = Vec::new();
         let mut streams: BTreeMap<String, Vec<CorpusEntry>> = BTreeMap::new();
         let distance_ns = (time_ns.end - time_ns.start - 2 * MILLISECOND_NS) / i64::from(lines);
         for line in 0..lines {
-            let since_ns =
-                distance_ns * i64::from(line) + distance_ns / 1000 * i64::from(random.below(1000));
+            let since_ns = distance_ns * i64::from(line) + distance_ns / 1000 * random.below(1000);
             let at_ns = time_ns.start + (since_ns / MILLISECOND_NS + 1) * MILLISECOND_NS;
             let service = random.below(SERVICES);
             let event = RequestEvent::draw(service, random);
@@ -84,7 +83,7 @@ impl RequestEvent {
                 5..8 => Some("cache miss"),
                 _ => Some("request completed"),
             },
-            route: ROUTES[random.below(8) as usize],
+            route: ROUTES[random.index(8)],
             item: random.below(10_000),
             status: match random.below(100) {
                 0 => 500,
@@ -94,7 +93,7 @@ impl RequestEvent {
                 _ => 200,
             },
             // Most are short, and the longest take 2 s.
-            tenths_of_ms: (random.below(20_000).pow(2) / 20_000).pow(2) / 20_000,
+            tenths_of_ms: (random.below(20_000_u32).pow(2) / 20_000).pow(2) / 20_000,
             user_id: (random.below(5) > 0).then(|| random.below(100_000)),
         }
     }
@@ -114,8 +113,7 @@ impl RequestEvent {
 
         Ok(match self.format {
             "json" => {
-                let trace =
-                    (0..8).fold(0, |id: u128, _| id << 16 | u128::from(random.below(1 << 16)));
+                let trace = (0..8).fold(0, |id: u128, _| id << 16 | random.below(1_u128 << 16));
                 let head = format!(r#""ts":"{time:.3}","level":"{level}","msg":"{message}""#);
                 let http = format!(r#""http":{{"method":"{method}","path":"{path}"}}"#);
                 let user = user(r#","user_id":"#);
@@ -142,7 +140,7 @@ impl RequestEvent {
 
 fn free_text(random: &mut SeededRandom) -> String {
     let words = (0..3 + random.below(6))
-        .map(|_| String::from_iter((0..3).map(|_| SYLLABLES[random.below(12) as usize])));
+        .map(|_| String::from_iter((0..3).map(|_| SYLLABLES[random.index(12)])));
     Vec::from_iter(words).join(" ")
 }
 

@@ -5,6 +5,7 @@
 mod samples;
 
 use samples::{START_NS, SampleEntry, SampleRandom};
+use strobe_wire::random::SeededRandom;
 
 use super::decoder::BlockError;
 use super::*;
@@ -22,7 +23,7 @@ fn filtered_scan_equals_filtering_the_entries() {
     let mut decoder = BlockDecoder::default();
     let mut builder = BlockBuilder::new();
     for seed in 0..seeds() {
-        let mut random = SampleRandom(seed);
+        let mut random = SampleRandom(SeededRandom::new(seed));
         let chunks = random.chunks();
         let entries: Vec<_> = chunks.iter().flatten().collect();
         let blocks = both_formats(&mut builder, &chunks);
@@ -30,12 +31,13 @@ fn filtered_scan_equals_filtering_the_entries() {
         for round in 0..8 {
             let conditions = if round == 0 { Vec::new() } else { random.conditions(&entries) };
             let filter = LineFilter::new(&conditions).unwrap();
-            let selected: Vec<u32> = (0..4).filter(|_| round < 5 || random.below(2) == 0).collect();
+            let selected: Vec<u32> =
+                (0..4).filter(|_| round < 5 || random.0.index(2) == 0).collect();
             let mut query = BlockQuery { chunks: &selected, ..everything(&filter) };
             if round % 3 == 2 {
                 query.content = EntryContent::NoText;
             }
-            if let Some(entry) = entries.get(random.below(200)).filter(|_| round > 5) {
+            if let Some(entry) = entries.get(random.0.index(200)).filter(|_| round > 5) {
                 query.time_ns.start = entry.time_ns;
             }
 
@@ -53,17 +55,17 @@ fn damaged_blocks_do_not_panic() {
     let mut decoder = BlockDecoder::default();
     let filters = [LineFilter::default(), regex_filter("(?i)e.*1")];
     for seed in 0..seeds() / 4 {
-        let mut random = SampleRandom(seed);
+        let mut random = SampleRandom(SeededRandom::new(seed));
         let mut chunks = random.chunks();
         chunks[0].push(SampleEntry::line(1, "never empty"));
         for block in both_formats(&mut BlockBuilder::new(), &chunks) {
-            let cut = &block[..random.below(block.len())];
+            let cut = &block[..random.0.index(block.len())];
             let outcome = decoder.scan(cut, &everything(&filters[0]), &mut |_| {});
             assert_eq!(outcome, Err(BlockError::Damaged), "seed {seed}");
 
             for filter in filters.iter().cycle().take(20) {
                 let mut damaged = block.clone();
-                damaged[random.below(block.len())] = random.byte();
+                damaged[random.0.index(block.len())] = random.0.byte();
                 let _ = decoder.scan(&damaged, &everything(filter), &mut |_| {});
             }
         }
@@ -111,8 +113,8 @@ fn search_without_matches_does_not_read_the_columns() {
 #[test]
 fn predictable_parts_cost_almost_nothing() {
     let size = |unit_ns: i64, make: &dyn Fn(i64) -> SampleEntry| {
-        let mut random = SampleRandom(1);
-        let times = (0..2000).map(|index| index * 256 + i64::from(random.byte()));
+        let mut random = SampleRandom(SeededRandom::new(1));
+        let times = (0..2000).map(|index| index * 256 + i64::from(random.0.byte()));
         let entries = times.map(|time| make(START_NS + time * unit_ns)).collect();
         both_formats(&mut BlockBuilder::new(), &[entries])[0].len()
     };

@@ -1,6 +1,7 @@
 //! Seeded entries and filters. The stored fixtures were made from [`fixture`], so its entries must never change.
 
 use strobe_wire::logs::{EntryMarks, LogEntry, LogLevel, LogMetadata, MetadataField};
+use strobe_wire::random::SeededRandom;
 
 use crate::filter::{LineCondition, LineTest};
 
@@ -14,7 +15,7 @@ pub(super) struct SampleEntry {
 }
 
 /// SplitMix64.
-pub(super) struct SampleRandom(pub u64);
+pub(super) struct SampleRandom(pub(super) SeededRandom);
 
 impl SampleEntry {
     pub(super) fn line(time_ns: i64, text: impl Into<Vec<u8>>) -> Self {
@@ -45,57 +46,42 @@ impl SampleEntry {
 }
 
 impl SampleRandom {
-    pub(super) fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ self.0 >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ mixed >> 31
-    }
-
-    pub(super) fn below(&mut self, bound: usize) -> usize {
-        usize::try_from(self.next() % bound as u64).unwrap()
-    }
-
-    pub(super) fn byte(&mut self) -> u8 {
-        self.next().to_le_bytes()[0]
-    }
-
     pub(super) fn chunks(&mut self) -> Vec<Vec<SampleEntry>> {
-        let shapes: Vec<Vec<usize>> = (0..=self.below(5))
-            .map(|_| (0..self.below(9)).map(|_| self.below(PIECES.len() + 14)).collect())
+        let shapes: Vec<Vec<usize>> = (0..=self.0.index(5))
+            .map(|_| (0..self.0.index(9)).map(|_| self.0.index(PIECES.len() + 14)).collect())
             .collect();
-        (0..=self.below(3)).map(|_| self.chunk(&shapes)).collect()
+        (0..=self.0.index(3)).map(|_| self.chunk(&shapes)).collect()
     }
 
     /// Returns tests for parts of the entries' text, so that many match, and many nearly do.
     pub(super) fn conditions(&mut self, entries: &[&SampleEntry]) -> Vec<LineCondition> {
-        (0..=self.below(4) / 3)
+        (0..=self.0.index(4) / 3)
             .map(|_| LineCondition {
-                any_of: (0..=self.below(4) / 3).map(|_| self.test(entries)).collect(),
-                is_negated: self.below(4) == 0,
+                any_of: (0..=self.0.index(4) / 3).map(|_| self.test(entries)).collect(),
+                is_negated: self.0.index(4) == 0,
             })
             .collect()
     }
 
     fn chunk(&mut self, shapes: &[Vec<usize>]) -> Vec<SampleEntry> {
-        let unit = [1, 1_000, 1_000_000, 1_000_000_000][self.below(4)];
-        let mut time_ns = [START_NS, START_NS, -START_NS, i64::MAX - 9][self.below(4)];
-        let count = [0, 1, 8, 30, 140][self.below(5)];
-        let rarity = [3, 1000][self.below(2)];
+        let unit = [1, 1_000, 1_000_000, 1_000_000_000][self.0.index(4)];
+        let mut time_ns = [START_NS, START_NS, -START_NS, i64::MAX - 9][self.0.index(4)];
+        let count = [0, 1, 8, 30, 140][self.0.index(5)];
+        let rarity = [3, 1000][self.0.index(2)];
         (0..count)
             .map(|_| {
-                time_ns = time_ns.wrapping_add((i64::from(self.byte()) - 20) * unit);
-                let shape = &shapes[self.below(shapes.len())];
+                time_ns = time_ns.wrapping_add((i64::from(self.0.byte()) - 20) * unit);
+                let shape = &shapes[self.0.index(shapes.len())];
                 let text: Vec<_> = shape.iter().map(|&piece| self.piece(piece, time_ns)).collect();
                 let mut entry = SampleEntry::line(time_ns, text.concat());
-                if self.below(rarity) == 0 {
-                    entry.flags = self.byte() % 64;
-                    entry.span = (self.next() >> self.below(64)).max(1);
+                if self.0.index(rarity) == 0 {
+                    entry.flags = self.0.byte() % 64;
+                    entry.span = (self.0.bits() >> self.0.index(64)).max(1);
                 }
-                while self.below(rarity) == 0 {
-                    let piece = self.below(PIECES.len() + 14);
+                while self.0.index(rarity) == 0 {
+                    let piece = self.0.index(PIECES.len() + 14);
                     let value = String::from_utf8_lossy(&self.piece(piece, time_ns)).into_owned();
-                    entry = entry.with_field(["pid", "", "unit_1"][self.below(3)], &value);
+                    entry = entry.with_field(["pid", "", "unit_1"][self.0.index(3)], &value);
                 }
                 entry
             })
@@ -104,22 +90,31 @@ impl SampleRandom {
 
     fn piece(&mut self, piece: usize, time_ns: i64) -> Vec<u8> {
         let Some(kind) = piece.checked_sub(PIECES.len()) else { return PIECES[piece].into() };
-        let few = Self(self.next() % 3).next();
+        let few = SeededRandom::new(self.0.below(3)).bits();
         let text = match kind {
-            0 => format!("{}", self.next() >> self.below(64)),
-            1 => format!("{:04}", self.below(20_000)),
-            2 => format!("{}.{:0width$}", self.below(20), self.below(300), width = self.below(20)),
-            3 => format!("{:016x}", self.next()),
+            0 => format!("{}", self.0.bits() >> self.0.index(64)),
+            1 => format!("{:04}", self.0.index(20_000)),
+            2 => format!(
+                "{}.{:0width$}",
+                self.0.index(20),
+                self.0.index(300),
+                width = self.0.index(20)
+            ),
+            3 => format!("{:016x}", self.0.bits()),
             4 => format!("{few:016x}{few:x}"),
             5 => uuid(few),
-            6 => uuid(self.next()),
+            6 => uuid(self.0.bits()),
             7 => clock(time_ns),
-            8 => format!("{:02}:{:02}:{:02}", self.below(26), self.below(62), self.below(62)),
-            9 => format!("12:00:00{}{}", [".", ","][self.below(2)], self.next() >> self.below(64)),
-            10 => format!("10.0.{}.{}", self.below(2), self.below(3)),
-            11 => format!("error{}x{}", self.below(2), self.below(2)),
-            12 => format!("{}", self.below(3)),
-            _ => return (0..self.below(6)).map(|_| self.byte()).collect(),
+            8 => format!("{:02}:{:02}:{:02}", self.0.index(26), self.0.index(62), self.0.index(62)),
+            9 => format!(
+                "12:00:00{}{}",
+                [".", ","][self.0.index(2)],
+                self.0.bits() >> self.0.index(64)
+            ),
+            10 => format!("10.0.{}.{}", self.0.index(2), self.0.index(3)),
+            11 => format!("error{}x{}", self.0.index(2), self.0.index(2)),
+            12 => format!("{}", self.0.index(3)),
+            _ => return (0..self.0.index(6)).map(|_| self.0.byte()).collect(),
         };
         text.into()
     }
@@ -128,7 +123,7 @@ impl SampleRandom {
         let needle = self.needle(entries);
         let first = regex::escape(&String::from_utf8_lossy(&needle));
         let second = regex::escape(&String::from_utf8_lossy(&self.needle(entries)));
-        LineTest::Regex(match self.below(16) {
+        LineTest::Regex(match self.0.index(16) {
             0 | 1 => format!("(?i){}", first.to_uppercase()),
             2 => format!("{first}.*{second}"),
             3 => format!("(?i)({first})|{second}"),
@@ -136,19 +131,20 @@ impl SampleRandom {
             5 => format!(".*({first})+(?:{second})?"),
             6 => format!("{first}[0-9](?-u:[a-c\\xff])?\\b"),
             7 => format!("({first}){{2}}"),
-            8 => {
-                ["(?i)disk", "(?i)ошибка", "[äд]", "\\d\\d:", "", "[^\\s\\S]"][self.below(6)].into()
-            }
+            8 => ["(?i)disk", "(?i)ошибка", "[äд]", "\\d\\d:", "", "[^\\s\\S]"][self.0.index(6)]
+                .into(),
             _ => return LineTest::Contains(needle),
         })
     }
 
     fn needle(&mut self, entries: &[&SampleEntry]) -> Vec<u8> {
-        let Some(entry) = entries.get(self.below(entries.len().max(1))) else { return Vec::new() };
-        let rest = &entry.text[self.below(entry.text.len() / 2 + 1)..];
-        let length = [1, 2, 3, 5, 9, 20, 63, 64, 65, 100][self.below(10)];
+        let Some(entry) = entries.get(self.0.index(entries.len().max(1))) else {
+            return Vec::new();
+        };
+        let rest = &entry.text[self.0.index(entry.text.len() / 2 + 1)..];
+        let length = [1, 2, 3, 5, 9, 20, 63, 64, 65, 100][self.0.index(10)];
         let mut needle = rest[..rest.len().min(length)].to_vec();
-        if let Some(last) = needle.last_mut().filter(|_| self.below(6) == 0) {
+        if let Some(last) = needle.last_mut().filter(|_| self.0.index(6) == 0) {
             *last ^= 1;
         }
         needle
@@ -157,17 +153,17 @@ impl SampleRandom {
 
 /// Returns entries that use every type of column and every way to store integers.
 pub(super) fn fixture() -> Vec<Vec<SampleEntry>> {
-    let mut random = SampleRandom(1);
+    let mut random = SeededRandom::new(1);
     let requests = (0..300_u32).map(|index| {
         let time_ns = START_NS + i64::from(index) * 1_000_000_000 + i64::from(random.byte()) * 1_000_000;
-        let trace = SampleRandom(u64::from(index / 4 - index % 2 * (index / 4).min(1))).next();
+        let trace = SeededRandom::new(u64::from(index / 4 - index % 2 * (index / 4).min(1))).bits();
         let text = format!(
             "{} host-1a2 request {index:05} took {}.{:02} ms, trace {trace:016x} user {} status {} at 01:02:0{},5",
             clock(time_ns),
-            random.next() >> (40 + random.below(20)),
-            random.below(100),
-            uuid(SampleRandom(random.next() % 5).next()),
-            [200, 404, 50_000][random.below(3)],
+            random.bits() >> (40 + random.index(20)),
+            random.index(100),
+            uuid(SeededRandom::new(random.bits() % 5).bits()),
+            [200, 404, 50_000][random.index(3)],
             index / 100,
         );
         SampleEntry::line(time_ns, text)

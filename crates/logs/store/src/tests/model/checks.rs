@@ -2,6 +2,7 @@
 
 use super::World;
 use super::lines::{ModelLine, SERVICES, SOURCES, WORDS, source_id};
+use crate::config::SECOND_NS;
 use crate::tests::support::{containing, service_is};
 use crate::*;
 use std::collections::BTreeSet;
@@ -65,10 +66,10 @@ impl World {
     }
 
     pub(super) fn check_random_scan(&mut self) {
-        let service = self.random.one_in(2).then(|| SERVICES[self.random.below(3)]);
-        let word = self.random.one_in(2).then(|| WORDS[self.random.below(4)]);
-        let start_ns = self.now_ns - self.random.seconds_ns(20_000);
-        let time_ns = start_ns..start_ns + self.random.seconds_ns(30_000);
+        let service = self.random.one_in(2).then(|| SERVICES[self.random.index(3)]);
+        let word = self.random.one_in(2).then(|| WORDS[self.random.index(4)]);
+        let start_ns = self.now_ns - self.random.below(20_000) * SECOND_NS;
+        let time_ns = start_ns..start_ns + self.random.below(30_000) * SECOND_NS;
         let excluded = self.random_exclusions();
         let is_excluded = |line: &ModelLine| {
             let of_source =
@@ -93,15 +94,15 @@ impl World {
         assert_same(&distinct_lines(&entries), &expected);
         self.check_listings(&snapshot, &request, &entries);
 
-        let order = [ScanOrder::Forward, ScanOrder::Backward][self.random.below(2)];
+        let order = [ScanOrder::Forward, ScanOrder::Backward][self.random.index(2)];
         entries.sort_by_key(|entry| entry.key);
         if order == ScanOrder::Backward {
             entries.reverse();
         }
-        let skipped = if self.random.one_in(2) { self.random.below(entries.len() + 1) } else { 0 };
+        let skipped = if self.random.one_in(2) { self.random.index(entries.len() + 1) } else { 0 };
         let after = entries[..skipped].last().map(|entry| entry.key);
-        let limit = [1, 10, usize::MAX][self.random.below(3)];
-        let content = [EntryContent::Full, EntryContent::NoText][self.random.below(2)];
+        let limit = [1, 10, usize::MAX][self.random.index(3)];
+        let content = [EntryContent::Full, EntryContent::NoText][self.random.index(2)];
         let mut wanted: Vec<_> = entries.into_iter().skip(skipped).take(limit).collect();
         if content == EntryContent::NoText {
             wanted.iter_mut().for_each(|entry| entry.lines.clear());
@@ -129,11 +130,11 @@ impl World {
 
     fn random_exclusions(&mut self) -> Vec<SourceCoverage> {
         let mut excluded = Vec::new();
-        for _ in 0..self.random.below(4) {
-            let source = self.random.below(SOURCES);
+        for _ in 0..self.random.index(4) {
+            let source = self.random.index(SOURCES);
             let numbers = &self.sources[source];
             let mut positions = PositionSet::default();
-            for &number in numbers.iter().skip(self.random.below(numbers.len() + 1)).take(20) {
+            for &number in numbers.iter().skip(self.random.index(numbers.len() + 1)).take(20) {
                 if !self.random.one_in(8) {
                     positions.insert(self.lines[number].positions.clone());
                 }

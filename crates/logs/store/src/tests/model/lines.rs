@@ -4,7 +4,7 @@
 //! does not depend on how lines are grouped into entries.
 
 use super::World;
-use crate::config::{HOUR_NS, MINUTE_NS};
+use crate::config::{HOUR_NS, MINUTE_NS, SECOND_NS};
 use std::ops::Range;
 use strobe_wire::logs::{EntryBuffer, LogEntry, LogLabel, LogRun, LogSourceId, PositionUnit};
 
@@ -28,20 +28,20 @@ pub(super) struct ModelLine {
 impl World {
     /// Makes a record of one or more lines.
     pub(super) fn write_record(&mut self, source: Option<usize>, service: &'static str) {
-        let time_ns = match self.random.below(10) {
-            0 => self.now_ns - self.random.seconds_ns(20_000),
+        let time_ns = match self.random.index(10) {
+            0 => self.now_ns - self.random.below(20_000) * SECOND_NS,
             1..=3 => self.now_ns / HOUR_NS * HOUR_NS,
             4 => self.now_ns + MINUTE_NS,
-            _ => self.now_ns - self.random.seconds_ns(5),
+            _ => self.now_ns - self.random.below(5) * SECOND_NS,
         };
-        let word = WORDS[self.random.below(WORDS.len())];
+        let word = WORDS[self.random.index(WORDS.len())];
         let is_file = source.is_some_and(|source| unit(source) == PositionUnit::Bytes);
-        for line in 0..if is_file { 1 + self.random.below(3) } else { 1 } {
+        for line in 0..if is_file { 1 + self.random.index(3) } else { 1 } {
             let number = self.lines.len();
-            let text = format!("{number} {word} took {} ms", self.random.below(1000));
+            let text = format!("{number} {word} took {} ms", self.random.index(1000));
             let last = source.and_then(|source| self.sources[source].last());
             let start = last.map_or(0, |&last| self.lines[last].positions.end);
-            let span = if is_file { text.len() + 1 } else { 1 + self.random.below(2) };
+            let span = if is_file { text.len() + 1 } else { 1 + self.random.index(2) };
             self.lines.push(ModelLine {
                 text,
                 time_ns,

@@ -7,16 +7,17 @@ mod lines;
 mod operations;
 
 use super::faulty_disk::FaultyDisk;
-use super::support::{TestRandom, TestStore};
+use super::support::TestStore;
 use crate::{ArrivalCursor, LogSnapshot, LogStoreConfig};
 use lines::ModelLine;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 use strobe_test_support::TestDir;
+use strobe_wire::random::SeededRandom;
 
 struct World {
-    random: TestRandom,
+    random: SeededRandom,
     disk: Rc<RefCell<FaultyDisk>>,
     config: LogStoreConfig,
     now_ns: i64,

@@ -7,6 +7,7 @@ use crate::tests::faulty_disk::FaultyDisk;
 use crate::tests::support::*;
 use crate::{ArrivalCursor, LogDeletion, RetentionRule, check};
 use strobe_test_support::TestDir;
+use strobe_wire::random::SeededRandom;
 
 impl World {
     pub(super) fn new(seed: u64) -> Self {
@@ -23,8 +24,8 @@ impl World {
         }
 
         let mut world = Self {
-            random: TestRandom(seed),
-            disk: FaultyDisk::install(TestRandom(!seed)),
+            random: SeededRandom::new(seed),
+            disk: FaultyDisk::install(SeededRandom::new(!seed)),
             config,
             now_ns: START_NS,
             lines: Vec::new(),
@@ -41,7 +42,7 @@ impl World {
     }
 
     pub(super) fn step(&mut self) {
-        match self.random.below(100) {
+        match self.random.index(100) {
             0..35 => self.send_runs(),
             35..42 => self.push(),
             42..52 => self.tick(),
@@ -52,8 +53,8 @@ impl World {
                 drop(self.store().maintenance.compact_all(now_ns));
             }
             75..78 => self.delete(),
-            78..82 => self.disk.borrow_mut().calls_left = Some(self.random.below(40)),
-            82..85 => self.disk.borrow_mut().failure_rate = [0, 0, 5, 30][self.random.below(4)],
+            78..82 => self.disk.borrow_mut().calls_left = Some(self.random.index(40)),
+            82..85 => self.disk.borrow_mut().failure_rate = [0, 0, 5, 30][self.random.index(4)],
             85..87 => self.check_old_snapshot(),
             87..90 => self.check_tail(),
             _ => self.check_random_scan(),
@@ -92,18 +93,18 @@ impl World {
 
     fn send_runs(&mut self) {
         let mut sent = Vec::new();
-        for _ in 0..=self.random.below(4) {
-            let source = self.random.below(SOURCES);
+        for _ in 0..=self.random.index(4) {
+            let source = self.random.index(SOURCES);
             let before = self.sources[source].len();
-            for _ in 0..=self.random.below(5) {
+            for _ in 0..=self.random.index(5) {
                 self.write_record(Some(source), SERVICES[source % 3]);
             }
 
             // Mostly the new lines; sometimes also old ones, or not all, which leaves a hole.
             let all = self.sources[source].len();
-            let from = match self.random.below(6) {
-                0 => before.saturating_sub(self.random.below(12)),
-                1 => self.random.below(all),
+            let from = match self.random.index(6) {
+                0 => before.saturating_sub(self.random.index(12)),
+                1 => self.random.index(all),
                 _ => before,
             };
             let numbers = self.sources[source][from..all.min(from + 25)].to_vec();
@@ -121,9 +122,9 @@ impl World {
 
     /// Retries as a client does, and sometimes although it has succeeded.
     fn push(&mut self) {
-        let service = SERVICES[self.random.below(3)];
+        let service = SERVICES[self.random.index(3)];
         let first = self.lines.len();
-        for _ in 0..=self.random.below(6) {
+        for _ in 0..=self.random.index(6) {
             self.write_record(None, service);
         }
         let numbers: Vec<_> = (first..self.lines.len()).collect();
@@ -161,17 +162,17 @@ impl World {
 
     fn work(&mut self) {
         let now_ns = self.now_ns;
-        for _ in 0..=self.random.below(8) {
+        for _ in 0..=self.random.index(8) {
             drop(self.store().maintenance.work(now_ns));
         }
     }
 
     fn delete(&mut self) {
         self.deletions += 1;
-        let service = SERVICES[self.random.below(3)];
-        let word = (!self.random.one_in(3)).then(|| WORDS[self.random.below(4)]);
-        let start_ns = self.now_ns - self.random.seconds_ns(8000);
-        let time_ns = start_ns..start_ns + self.random.seconds_ns(10_000);
+        let service = SERVICES[self.random.index(3)];
+        let word = (!self.random.one_in(3)).then(|| WORDS[self.random.index(4)]);
+        let start_ns = self.now_ns - self.random.below(8000) * SECOND_NS;
+        let time_ns = start_ns..start_ns + self.random.below(10_000) * SECOND_NS;
         let conditions = word.map(containing).unwrap_or_default();
         let request = deletion(&self.deletions.to_string(), service, conditions);
         let request = LogDeletion { time_ns: time_ns.clone(), ..request };
@@ -211,7 +212,7 @@ impl World {
                 self.disk.borrow_mut().lose_power(&self.dir);
             }
             self.disk.borrow_mut().calls_left =
-                self.random.one_in(3).then(|| self.random.below(20));
+                self.random.one_in(3).then(|| self.random.index(20));
             let rate = std::mem::take(&mut self.disk.borrow_mut().failure_rate);
             match TestStore::try_open(&self.dir, self.config.clone(), self.now_ns, SMALL) {
                 Ok(opened) => self.opened = Some(opened),
