@@ -22,5 +22,6 @@ pub mod rows;
 pub mod run;
 pub mod suite;
 mod thread_times;
+mod wait;
 
 mod deprecated;

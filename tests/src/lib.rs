@@ -17,7 +17,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 use strobe_test_support::TestDir;
 
-pub use strobe_test_support::{Process, binary};
+pub use strobe_test_support::{Process, binary, poll_until, wait};
 
 /// A folder that is removed with the test.
 #[derive(Debug)]
@@ -152,19 +152,6 @@ pub fn query(address: &str, expression: &str) -> Vec<serde_json::Value> {
     let Ok((200, body)) = http_get(address, &path) else { return Vec::new() };
     let json: serde_json::Value = serde_json::from_str(&body).unwrap_or_default();
     json["data"]["result"].as_array().cloned().unwrap_or_default()
-}
-
-/// Asks `ready` every 50 ms until it is true; the seconds it took.
-///
-/// # Panics
-/// After `seconds`, with `what`.
-pub fn wait(what: &str, seconds: u64, mut ready: impl FnMut() -> bool) -> f64 {
-    let start = now();
-    while !ready() {
-        assert!(start.elapsed() < Duration::from_secs(seconds), "{what}: not within {seconds} s");
-        pause(50);
-    }
-    start.elapsed().as_secs_f64()
 }
 
 /// Lets real processes run for a while.

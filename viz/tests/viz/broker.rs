@@ -5,7 +5,7 @@
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
-use strobe_test_support::TestDir;
+use strobe_test_support::{TestDir, wait};
 
 use strobe_broker::Broker;
 use strobe_viz::backend::{BrokerBackend, CallerHandle};
@@ -140,7 +140,7 @@ fn certificates_of_both_sides_change_every_second_and_no_call_is_lost() {
     let address = broker.quic_addr().to_string();
     let settings = LinkSettings { broker: address, token: Some(token), dir: dir.clone() };
     let (link, remote) = BrokerLink::start(settings).unwrap();
-    wait("it enrols and connects", &|| remote.is_connected());
+    wait("it enrols and connects", 20, || remote.is_connected());
     let first = TlsIdentity::load(&dir, CertificateRole::Viz).unwrap().unwrap();
     let ask = || ApiRequest { path: "/api/strobe/v1/hosts".to_owned(), ..ApiRequest::default() };
     let mut calls = 0;
@@ -152,7 +152,7 @@ fn certificates_of_both_sides_change_every_second_and_no_call_is_lost() {
         pause(5);
     }
     assert_eq!(metric(&broker, "strobe_broker_certificates_expired_total"), 0);
-    wait("the connection before is left", &|| metric(&broker, "strobe_broker_subscribers") == 1);
+    wait("the connection before is left", 20, || metric(&broker, "strobe_broker_subscribers") == 1);
     assert_ne!(
         TlsIdentity::load(&dir, CertificateRole::Viz).unwrap().unwrap(),
         first,
@@ -172,7 +172,7 @@ fn the_broker_stops_working_for_a_caller_that_hung_up() {
     let address = broker.quic_addr().to_string();
     let settings = LinkSettings { broker: address, token: Some(token), dir };
     let (link, remote) = BrokerLink::start(settings).unwrap();
-    wait("it enrols and connects", &|| remote.is_connected());
+    wait("it enrols and connects", 20, || remote.is_connected());
     let caller = CallerHandle::default();
     let call = std::thread::spawn({
         let caller = caller.clone();
@@ -187,7 +187,9 @@ fn the_broker_stops_working_for_a_caller_that_hung_up() {
     assert!(!call.is_finished(), "the query is a long one");
     caller.leave();
     assert_eq!(call.join().unwrap().status, 503);
-    wait("the broker notices", &|| metric(&broker, "strobe_broker_queries_abandoned_total") == 1);
+    wait("the broker notices", 20, || {
+        metric(&broker, "strobe_broker_queries_abandoned_total") == 1
+    });
     drop(link);
     broker.stop();
 }
@@ -227,7 +229,7 @@ fn callers_who_hang_up_leave_room_for_others() {
     for _ in 0..300 {
         assert_eq!(remote.api(hosts(), &gone).status, 503);
     }
-    wait("there is room", &|| remote.api(hosts(), &CallerHandle::default()).status == 200);
+    wait("there is room", 20, || remote.api(hosts(), &CallerHandle::default()).status == 200);
     drop(link);
     broker.stop();
 }
@@ -239,17 +241,8 @@ fn linked(folder: &TestDir, broker: &Broker) -> (BrokerLink, RemoteBroker) {
     std::fs::create_dir_all(&dir).unwrap();
     let settings = LinkSettings { broker: broker.quic_addr().to_string(), token: Some(token), dir };
     let (link, remote) = BrokerLink::start(settings).unwrap();
-    wait("it enrols and connects", &|| remote.is_connected());
+    wait("it enrols and connects", 20, || remote.is_connected());
     (link, remote)
-}
-
-fn wait(what: &str, ready: &dyn Fn() -> bool) {
-    let mut patience = 4_000;
-    while !ready() {
-        patience -= 1;
-        assert!(0 < patience, "not in 20 s: {what}");
-        pause(5);
-    }
 }
 
 #[expect(clippy::disallowed_methods, reason = "certificates end on the real clock")]

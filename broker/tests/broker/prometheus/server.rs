@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
-use strobe_test_support::{Process, free_port};
+use strobe_test_support::{Process, free_port, wait};
 
 #[derive(Debug)]
 pub(crate) struct Prometheus {
@@ -60,15 +60,10 @@ impl Prometheus {
         Ok((status, body.to_owned()))
     }
 
-    #[expect(clippy::disallowed_methods, reason = "another process is waited for")]
     fn wait(&mut self) {
-        for _ in 0..600 {
-            if let Ok((200, _)) = self.exchange(b"GET /-/ready HTTP/1.0\r\n\r\n") {
-                return;
-            }
+        wait("prometheus is ready", 60, || {
             assert!(self.process.is_running(), "prometheus has ended at once");
-            std::thread::sleep(Duration::from_millis(100));
-        }
-        panic!("prometheus was not ready within a minute");
+            matches!(self.exchange(b"GET /-/ready HTTP/1.0\r\n\r\n"), Ok((200, _)))
+        });
     }
 }

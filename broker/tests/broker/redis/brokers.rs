@@ -2,7 +2,7 @@
 
 use crate::peer::{Peer, enrol, hello, row, schema, wall_ms};
 use crate::redis::support::{
-    Server, ask, base_ms, counts, dir, drive, fill, free_port, mirror, open, start, until, within,
+    Server, ask, base_ms, counts, dir, drive, fill, free_port, mirror, open, start, until, wait,
 };
 use std::path::Path;
 use std::time::Duration;
@@ -127,7 +127,7 @@ fn a_frame_that_crosses_the_redirect_is_not_stored() {
         let json: serde_json::Value = serde_json::from_str(&operate(dir, "status", "")).unwrap();
         (0..3).all(|at| Some(60) < json["members"][at]["shards"].as_u64())
     };
-    within(60, "the shards are spread", || dirs.iter().all(|dir| is_balanced(dir)));
+    wait("the shards are spread", 60, || dirs.iter().all(|dir| is_balanced(dir)));
 
     // Only the owner welcomes the host.
     let welcomed = brokers.iter().enumerate().find_map(|(at, broker)| {

@@ -1,8 +1,8 @@
 //! An encrypted store's values in Redis, and how other stores come by their keys.
 
 use crate::redis::support::{
-    Server, counts, dir, drive, fill, free_port, mirror, open, query, uninterrupted, whole_hour_ms,
-    within, write_copied_rows, write_rows,
+    Server, counts, dir, drive, fill, free_port, mirror, open, query, uninterrupted, wait,
+    whole_hour_ms, write_copied_rows, write_rows,
 };
 use std::path::Path;
 use std::sync::Arc;
@@ -112,7 +112,7 @@ fn the_log_of_a_lost_disk_is_recovered_only_with_the_key() {
     for (rows, digits) in [(1..6, "1"), (6..11, "12")] {
         keys.change_masters(masters(digits)).unwrap();
         write_copied_rows(&mut writer, rows, base - 100_000);
-        within(60, "the confirmation", || {
+        wait("the confirmation", 60, || {
             log.pass(base);
             writer.synced() <= log.confirmed().through()
         });
@@ -123,7 +123,7 @@ fn the_log_of_a_lost_disk_is_recovered_only_with_the_key() {
     let (store, mut writer) = open(&dirs[1], base);
     let config = RedisConfig::at(server.url());
     let mut recover = || restore(&config, &mut writer, &mut RecoveryReport::default(), base);
-    within(60, "the refusal", || recover().unwrap_err().to_string().contains("need the same keys"));
+    wait("the refusal", 60, || recover().unwrap_err().to_string().contains("need the same keys"));
 
     keys.change_masters(masters("32")).unwrap();
     uninterrupted(recover);

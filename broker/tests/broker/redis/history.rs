@@ -1,7 +1,7 @@
 //! Stores and clusters with a long history, for the tests of replacements and drains.
 
 use crate::redis::brokers::operate;
-use crate::redis::support::{Server, ask, drive, mirror, wall_ms, within};
+use crate::redis::support::{Server, ask, drive, mirror, wait, wall_ms};
 use serde_json::Value;
 use std::path::Path;
 use strobe_broker::Broker;
@@ -123,7 +123,7 @@ pub(crate) fn form_cluster(first: &Broker, dirs: &[TestDir]) {
         let token = operate(&dirs[0], "token", "lifetime_ms=60000");
         operate(dir, "join", &format!("seed={}&token={}", first.quic_addr(), token.trim()));
     }
-    within(60, "every broker has shards", || {
+    wait("every broker has shards", 60, || {
         members(&dirs[0]).iter().filter(|it| Some(40) < it["shards"].as_u64()).count() == dirs.len()
     });
 }
@@ -136,7 +136,7 @@ pub(crate) fn members(dir: &Path) -> Vec<Value> {
 /// Waits until a broker answers without a warning, and returns that answer.
 pub(crate) fn complete_answer(broker: &Broker, expr: &str) -> Answer {
     let mut answer = Answer::of(0);
-    within(60, "an answer without warnings", || {
+    wait("an answer without warnings", 60, || {
         answer = Answer::at(broker, expr, today_ms());
         answer.warnings.is_empty()
     });

@@ -1,7 +1,7 @@
 //! A backup is restored on trial beside the running brokers, and must leave their Redis alone.
 
 use crate::redis::brokers::{epochs, metric, operate};
-use crate::redis::support::{Server, dir, free_port, settings, start, until, within};
+use crate::redis::support::{Server, dir, free_port, settings, start, until, wait};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -85,7 +85,7 @@ fn a_tried_backup_leaves_the_brokers_redis_alone() {
 
 /// Until `done` says so, with brokers that have something to write.
 fn written(server: &Server, what: &str, done: impl Fn() -> bool) {
-    within(30, what, || {
+    wait(what, 30, || {
         server.forget_marks();
         std::thread::park_timeout(Duration::from_secs(1));
         done()

@@ -2,7 +2,7 @@
 
 use crate::redis::support::{
     Server, counts, dir, drive, equal_local, fill, free_port, mirror, mirror_with, now, open,
-    query, uninterrupted, until, wall_ms, whole_hour_ms, within, write_copied_rows,
+    query, uninterrupted, until, wait, wall_ms, whole_hour_ms, write_copied_rows,
 };
 use nix::sys::signal::Signal;
 use std::time::Duration;
@@ -97,7 +97,7 @@ fn a_primary_that_hangs_or_dies_is_replaced_and_nothing_is_lost() {
     watched.servers[0].signal(Signal::SIGCONT);
     let old = &watched.servers[0];
     // Sentinels look at its role every ten seconds, and wait eight more before they correct it.
-    within(25, "the old primary to follow", || {
+    wait("the old primary to follow", 25, || {
         old.info("replication").contains("master_link_status:up")
     });
     assert_eq!(old.blocks().len(), 40);
@@ -202,12 +202,12 @@ fn a_primary_and_the_disk_die_at_once() {
             watched.servers[0].signal(Signal::SIGCONT);
         }
         let replica = &watched.servers[0];
-        within(30, "the next primary", || replica.info("replication").contains("role:master"));
+        wait("the next primary", 30, || replica.info("replication").contains("role:master"));
         let (store, mut writer) = open(&found, base);
         let mut recovery = RecoveryReport::default();
         let config = RedisConfig::at(url);
         // Until a quorum of Sentinels names it.
-        within(15, "the log to be taken in", || {
+        wait("the log to be taken in", 15, || {
             restore(&config, &mut writer, &mut recovery, base).is_ok()
         });
         let (count, _) = query(&store, "node_load1[5m]", base + 60_000);

@@ -11,8 +11,8 @@ use strobe_broker::{Broker, BrokerConfig};
 use strobe_promql::{Deadline, QueryEngine, QueryLimits, QueryOutput};
 use strobe_store::redis::{MirrorCounts, MirrorParts, RedisConfig, RedisMirror};
 use strobe_store::{OpenedStore, RemoteSeries, Store, StoreConfig, StoreWriter};
-pub(crate) use strobe_test_support::free_port;
 use strobe_test_support::{RedisProcess, TestDir};
+pub(crate) use strobe_test_support::{free_port, wait};
 use strobe_wire::frame::{FrameHeader, FrameKind, RowPayload, seal_row};
 use strobe_wire::ids::{BootId, HostId, Seq};
 use strobe_wire::limits::FRAME_BYTES_MAX;
@@ -22,16 +22,7 @@ use strobe_wire::settings::Settings;
 
 /// Until `done` says so, at most 15 s.
 pub(crate) fn until(what: &str, done: impl FnMut() -> bool) {
-    within(15, what, done);
-}
-
-/// Until `done` says so, at most so many seconds.
-pub(crate) fn within(seconds: u64, what: &str, mut done: impl FnMut() -> bool) {
-    let end = now() + Duration::from_secs(seconds);
-    while !done() {
-        assert!(now() < end, "{what} did not happen in {seconds} s");
-        std::thread::park_timeout(Duration::from_millis(20));
-    }
+    wait(what, 15, done);
 }
 
 /// A server without a file, ended with the test.

@@ -2,7 +2,8 @@
 
 use crate::peers::free_port;
 use crate::suite::BenchPaths;
-use crate::suite::alerts::programs::{ChildProgram, get, wait_until};
+use crate::suite::alerts::programs::{ChildProgram, get};
+use crate::wait::wait_until;
 use serde_json::Value;
 use std::io::{self, Error};
 use std::net::{Ipv4Addr, SocketAddr};

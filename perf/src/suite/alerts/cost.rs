@@ -6,13 +6,14 @@
 
 use super::figures::{PROMETHEUS, STROBE, SystemFigures, side_by_side};
 use super::fleet::{FleetFeed, HISTORY_MS};
-use super::programs::{AlertingFiles, get, get_json, items, now_ms, sleep_ms, wait_until};
+use super::programs::{AlertingFiles, get, get_json, items, now_ms, sleep_ms};
 use super::receiver::WebhookReceiver;
 use super::rule_mix::RuleMix;
 use crate::broker::BrokerProcess;
 use crate::process::{anonymous_kib, whole_cpu_ns};
 use crate::suite::cluster::site::{ClusterSite, signal};
 use crate::suite::{BenchPaths, Measurement};
+use crate::wait::wait_until;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use std::io::{self, Error};

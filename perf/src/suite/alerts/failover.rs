@@ -5,10 +5,11 @@
 //! of its own. The webhook is slow to answer, so that many kills fall between sending and noting it.
 
 use super::figures::{PROMETHEUS, STROBE, SystemFigures, side_by_side};
-use super::programs::{AlertingFiles, get_json, items, now_ms, sleep_ms, wait_until};
+use super::programs::{AlertingFiles, get_json, items, now_ms, sleep_ms};
 use super::receiver::{WebhookMessage, WebhookReceiver};
 use crate::peers::free_port;
 use crate::suite::{BenchPaths, Measurement};
+use crate::wait::wait_until;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use std::collections::HashMap;

@@ -3,7 +3,7 @@
 //! A host's values depend only on its number and on the count of its rows. So Strobe, which gets them from
 //! simulated agents, and prometheus, which gets them by remote-write, have the same samples.
 
-use super::programs::{now_ms, sleep_ms, wait_until};
+use super::programs::{now_ms, sleep_ms};
 use crate::broker::BrokerProcess;
 use crate::http::HttpClient;
 use crate::load::LoadPlan;
@@ -11,6 +11,7 @@ use crate::peers::PeerProcess;
 use crate::rows::{HostModel, HostValues, SectionLayout};
 use crate::run;
 use crate::suite::peers::{label_bytes, varint};
+use crate::wait::wait_until;
 use std::io::{self, Error};
 use std::ops::ControlFlow;
 use std::sync::Arc;

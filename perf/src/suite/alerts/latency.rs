@@ -4,12 +4,13 @@
 //! second. A fault is a request that gets stuck at one of its disks, and both systems see the same faults.
 
 use super::figures::{PROMETHEUS, STROBE, SystemFigures, side_by_side};
-use super::programs::{AlertingFiles, ChildProgram, now_ms, sleep_ms, wait_until};
+use super::programs::{AlertingFiles, ChildProgram, now_ms, sleep_ms};
 use super::receiver::WebhookReceiver;
 use crate::broker::BrokerProcess;
 use crate::peers::free_port;
 use crate::suite::logs::meters::require_program;
 use crate::suite::{BenchPaths, Measurement};
+use crate::wait::wait_until;
 use serde_json::json;
 use std::fs::{self, File};
 use std::io::{self, Error};

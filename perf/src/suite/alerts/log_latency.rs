@@ -3,9 +3,10 @@
 //! A real `strobe-agent` follows the file. Each error has a number, which gives it an alert and a message of its own.
 
 use super::figures::{STROBE, SystemFigures, side_by_side};
-use super::programs::{AlertingFiles, ChildProgram, items, now_ms, sleep_ms, wait_until};
+use super::programs::{AlertingFiles, ChildProgram, items, now_ms, sleep_ms};
 use super::receiver::{WebhookMessage, WebhookReceiver};
 use crate::suite::{BenchPaths, Measurement};
+use crate::wait::wait_until;
 use serde_json::json;
 use std::fs::File;
 use std::io::{self, Error, Write};

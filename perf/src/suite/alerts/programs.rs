@@ -7,6 +7,7 @@ use crate::run;
 use crate::suite::BenchPaths;
 use crate::suite::cluster::site::ClusterSite;
 use crate::suite::logs::meters::require_program;
+use crate::wait::wait_until;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use std::fs::{self, File};
@@ -174,17 +175,6 @@ pub(super) fn items(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
-pub(crate) fn wait_until(what: &str, mut holds: impl FnMut() -> bool) -> io::Result<()> {
-    let deadline = run::now() + WAIT_MAX;
-    while !holds() {
-        if deadline < run::now() {
-            return Err(Error::other(format!("waited {WAIT_MAX:?} in vain until {what}")));
-        }
-        sleep_ms(100);
-    }
-    Ok(())
-}
-
 pub(super) fn sleep_ms(ms: i64) {
     run::sleep_until(run::now() + Duration::from_millis(ms.try_into().unwrap_or(0)));
 }
@@ -192,5 +182,3 @@ pub(super) fn sleep_ms(ms: i64) {
 pub(super) fn now_ms() -> i64 {
     i64::try_from(run::wall_ms()).unwrap_or(i64::MAX)
 }
-
-const WAIT_MAX: Duration = Duration::from_secs(180);

@@ -1,13 +1,14 @@
 //! Thousands of alerts begin in one round of a rule, and later end in one, while somebody watches the page.
 
 use super::figures::{PROMETHEUS, STROBE, SystemFigures, side_by_side};
-use super::programs::{AlertingFiles, get, now_ms, sleep_ms, wait_until};
+use super::programs::{AlertingFiles, get, now_ms, sleep_ms};
 use super::receiver::WebhookReceiver;
 use crate::http::HttpClient;
 use crate::peers::PeerProcess;
 use crate::run;
 use crate::suite::live::VizProcess;
 use crate::suite::{BenchPaths, Measurement};
+use crate::wait::wait_until;
 use serde_json::{Value, json};
 use std::collections::HashSet;
 use std::io::{self, Error};

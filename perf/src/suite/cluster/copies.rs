@@ -1,12 +1,13 @@
 //! What a second copy costs, and how soon it answers for a broker that is killed.
 
+use super::DRAIN;
 use super::site::ClusterSite;
-use super::{DRAIN, READY_TIMEOUT};
 use crate::broker::bytes_of;
 use crate::report::MarkdownTable;
 use crate::rows::{HostModel, SectionLayout};
 use crate::run::{self, FleetLoad, LoadOutcome, hosts, load_with};
 use crate::suite::{BenchPaths, Measurement, row};
+use crate::wait::{POLL_EVERY, time_until, wait_until};
 use serde_json::json;
 use std::ops::ControlFlow;
 use std::time::Duration;
@@ -95,7 +96,7 @@ fn load(
         let text = site.brokers[0].ask("/api/strobe/v1/cluster/copies", "").unwrap_or_default();
         arg == ONE_COPY || text.matches("complete copy").count() == 3
     };
-    time_until("the copies are complete", are_complete)?;
+    wait_until("the copies are complete", are_complete).map_err(|why| why.to_string())?;
 
     let fleet = FleetLoad {
         brokers: site.brokers.iter().map(|broker| broker.address).collect(),
@@ -117,7 +118,7 @@ fn load(
     let outcome = outcome.map_err(|why| why.to_string())?;
     let cpu_percent = (site.cpu_ns() - connected_ns.unwrap_or(0)) as f64 / 1e7 / outcome.seconds;
 
-    time_until("the copies have kept up", are_complete)?;
+    wait_until("the copies have kept up", are_complete).map_err(|why| why.to_string())?;
     match outcome.lost {
         0 => Ok(LoadedCluster { site, outcome, cpu_percent }),
         lost => Err(format!("{lost} frames were not acknowledged")),
@@ -134,18 +135,8 @@ fn time_failover(cluster: &mut LoadedCluster, options: &CopyOptions) -> Result<D
     let is_complete = |at| {
         cluster.site.query_count(at, &query).is_ok_and(|it| it.warnings == 0 && it.count == before)
     };
-    time_until("answers are complete", || before > 0 && is_complete(1) && is_complete(2))
-}
-
-fn time_until(what: &str, holds: impl Fn() -> bool) -> Result<Duration, String> {
-    let started_at = run::now();
-    while !holds() {
-        if run::now() > started_at + READY_TIMEOUT {
-            return Err(format!("timed out waiting until {what}"));
-        }
-        run::sleep_until(run::now() + Duration::from_millis(200));
-    }
-    Ok(run::now() - started_at)
+    time_until(POLL_EVERY, || before > 0 && is_complete(1) && is_complete(2))
+        .ok_or_else(|| "answers did not become complete".to_owned())
 }
 
 const ONE_COPY: &str = "--copies=1";

@@ -7,6 +7,7 @@ use crate::process::{cpu_ns, pss_kib};
 use crate::rows::{HostModel, SectionLayout};
 use crate::run;
 use crate::suite::BenchPaths;
+use crate::wait::{time_until, wait_until};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
@@ -99,14 +100,8 @@ impl ClusterSite {
 
     /// Waits until all brokers are voters, are up, and have their share of the shards.
     pub(super) fn wait_until_balanced(&self) -> Result<(), String> {
-        let deadline = run::now() + READY_TIMEOUT;
-        while !is_balanced(&self.brokers[0].dir, self.brokers.len()) {
-            if deadline < run::now() {
-                return Err("the brokers did not become a cluster within a minute".into());
-            }
-            run::sleep_until(run::now() + Duration::from_millis(200));
-        }
-        Ok(())
+        let is_ready = || is_balanced(&self.brokers[0].dir, self.brokers.len());
+        wait_until("the brokers are a cluster", is_ready).map_err(|why| why.to_string())
     }
 
     /// Returns the index of the leader, according to the broker at `index`.
@@ -233,13 +228,8 @@ impl RedisProcess {
         let port = free.map_err(|why| why.to_string())?.port();
         let redis = Self { child: spawn(port, scratch)?, port, dir: scratch.to_owned() };
 
-        let deadline = run::now() + READY_TIMEOUT;
-        while std::net::TcpStream::connect(("127.0.0.1", port)).is_err() {
-            if deadline < run::now() {
-                return Err("redis-server does not answer".into());
-            }
-            run::sleep_until(run::now() + Duration::from_millis(20));
-        }
+        let is_listening = || std::net::TcpStream::connect(("127.0.0.1", port)).is_ok();
+        wait_until("redis-server answers", is_listening).map_err(|why| why.to_string())?;
         Ok(redis)
     }
 
@@ -300,14 +290,9 @@ fn leader_of(dir: &Path) -> Option<usize> {
 
 /// Waits until one of these brokers reports another leader than `before`. Returns the time since `killed`.
 pub(super) fn time_election(dirs: &[PathBuf], before: usize, killed: Instant) -> Option<Duration> {
-    while killed + READY_TIMEOUT > run::now() {
-        let another = |dir: &PathBuf| leader_of(dir).is_some_and(|leader| leader != before);
-        if dirs.iter().any(another) {
-            return Some(run::now() - killed);
-        }
-        run::sleep_until(run::now() + Duration::from_millis(5));
-    }
-    None
+    let names_another = |dir: &PathBuf| leader_of(dir).is_some_and(|leader| leader != before);
+    time_until(Duration::from_millis(5), || dirs.iter().any(names_another))?;
+    Some(run::now() - killed)
 }
 
 pub(crate) fn signal(pid: u32, signal: Signal) -> Result<(), String> {

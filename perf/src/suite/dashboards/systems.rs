@@ -5,11 +5,12 @@ use crate::peers::{PeerProcess, free_port};
 use crate::run;
 use crate::suite::BenchPaths;
 use crate::suite::access::server::MeasuredServer;
-use crate::suite::alerts::programs::{ChildProgram, get, wait_until};
+use crate::suite::alerts::programs::{ChildProgram, get};
 use crate::suite::cluster::site::is_balanced;
 use crate::suite::logs::meters::{cpu_ms, memory_mb, pause, require_program, version_of};
 use crate::suite::remote_write::receiver::{VICTORIA, WriteReceiver};
 use crate::suite::remote_write::{await_seal, pause_until_seal};
+use crate::wait::wait_until;
 use std::io::{self, Error};
 use std::time::Duration;
 

@@ -7,7 +7,7 @@ use super::rsyslog::RsyslogForwarder;
 use super::table::ComparisonTable;
 use crate::run;
 use crate::suite::BenchPaths;
-use crate::suite::alerts::programs::wait_until;
+use crate::wait::wait_until;
 use jiff::Timestamp;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Error, Write};

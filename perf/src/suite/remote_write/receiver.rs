@@ -5,8 +5,9 @@ use crate::http::HttpClient;
 use crate::peers::{PeerProcess, free_port};
 use crate::suite::BenchPaths;
 use crate::suite::access::server::MeasuredServer;
-use crate::suite::alerts::programs::{ChildProgram, get, wait_until};
+use crate::suite::alerts::programs::{ChildProgram, get};
 use crate::suite::logs::meters::{cpu_ms, require_program};
+use crate::wait::wait_until;
 use serde_json::Value;
 use std::io::{self, Error};
 

@@ -9,6 +9,7 @@ use std::net::TcpStream;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use strobe_store::RemoteSeries;
+use strobe_tests::poll_until;
 use strobe_tests::{escape, pause};
 use strobe_wire::schema::Labels;
 
@@ -206,15 +207,10 @@ pub(crate) fn repeat(
     request: impl Fn() -> HttpAnswer,
     is_wanted: impl Fn(&HttpAnswer) -> bool,
 ) -> HttpAnswer {
-    let deadline_ms = now_ms() + PATIENCE_S.cast_signed() * 1000;
-    loop {
-        let answer = request();
-        if is_wanted(&answer) {
-            return answer;
-        }
-        assert!(now_ms() < deadline_ms, "still {}: {:.3000}", answer.status, answer.text);
-        pause(50);
-    }
+    poll_until(PATIENCE_S, || match request() {
+        answer if is_wanted(&answer) => Ok(answer),
+        answer => Err(format!("still {}: {}", answer.status, answer.text)),
+    })
 }
 
 pub(crate) fn full_path(path: &str) -> String {

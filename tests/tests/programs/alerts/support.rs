@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use strobe_store::RemoteSeries;
 pub(crate) use strobe_tests::reserve_address;
-use strobe_tests::{Folder, Process, run, wait};
+use strobe_tests::{Folder, Process, poll_until, run, wait};
 use strobe_wire::schema::Labels;
 
 /// What a Strobe is started with. It has no agent, and no default rules unless `args` turns them on.
@@ -175,15 +175,10 @@ impl HttpClient {
 
     /// Waits until the JSON at `path` is as wanted, and returns it.
     pub(crate) fn wait_for(&self, path: &str, is_wanted: impl Fn(&Value) -> bool) -> Value {
-        let deadline_ms = now_ms() + PATIENCE_S.cast_signed() * 1000;
-        loop {
-            let found = self.json(path);
-            if is_wanted(&found) {
-                return found;
-            }
-            assert!(now_ms() < deadline_ms, "{path} still answers {:.3000}", found.to_string());
-            strobe_tests::pause(50);
-        }
+        poll_until(PATIENCE_S, || match self.json(path) {
+            found if is_wanted(&found) => Ok(found),
+            found => Err(format!("{path} still answers {found}")),
+        })
     }
 
     /// Posts alerts with these labels, which fire until the test ends.
@@ -242,15 +237,14 @@ impl HttpAnswer {
 
 /// Repeats a request for as long as the server is starting or has no leader. It must then succeed.
 pub(crate) fn until_available(request: impl Fn() -> HttpAnswer) -> HttpAnswer {
-    let deadline_ms = now_ms() + PATIENCE_S.cast_signed() * 1000;
-    loop {
+    poll_until(PATIENCE_S, || {
         let answer = request();
-        if (200..300).contains(&answer.status) {
-            return answer;
+        match answer.status {
+            200..300 => Ok(answer),
+            0 | 502..=504 => Err(format!("{answer:?}")),
+            _ => panic!("{answer:?}"),
         }
-        assert!(matches!(answer.status, 0 | 502..=504) && now_ms() < deadline_ms, "{answer:?}");
-        strobe_tests::pause(50);
-    }
+    })
 }
 
 /// Returns an `alertmanager.yml` that sends each alert name at once to `URL/ops`, the channel `ops/webhook/0`.

@@ -228,14 +228,8 @@ pub(crate) fn numbered(numbers: std::ops::Range<u64>) -> Vec<String> {
 
 /// Waits until `is_ready`, for as long as an overloaded machine may need.
 #[track_caller]
-pub(crate) fn wait_for(what: &str, mut is_ready: impl FnMut() -> bool) {
-    let deadline_ns = wall_ns() + 90_000_000_000;
-    let mut pause_ms = 5;
-    while !is_ready() {
-        assert!(wall_ns() < deadline_ns, "{what}: not within 90 s");
-        pause(pause_ms);
-        pause_ms = (pause_ms + 2).min(200);
-    }
+pub(crate) fn wait_for(what: &str, is_ready: impl FnMut() -> bool) {
+    strobe_tests::wait(what, 90, is_ready);
 }
 
 pub(crate) fn wall_ns() -> i64 {

@@ -9,7 +9,7 @@ use std::process::Command;
 use std::time::Duration;
 use strobe_rules::notification::DeliveryStatus::Delivered;
 use strobe_rules::routing::RoutingConfig;
-use strobe_test_support::Process;
+use strobe_test_support::{Process, poll_until};
 
 #[test]
 fn services_get_the_same_from_strobe_as_from_alertmanager() {
@@ -85,17 +85,12 @@ fn messages(service: &MockService, count: usize, is_resolved: bool) -> BTreeMap<
 }
 
 fn listening_address(fixture: &SendFixture) -> String {
-    let started_at = monotonic();
-    loop {
+    poll_until(60, || {
         let log = std::fs::read_to_string(fixture.dir.join("log")).unwrap();
-        if let Some((address, _)) =
-            log.split("\"Listening on\" address=").nth(1).and_then(|rest| rest.split_once('\n'))
-        {
-            return address.to_owned();
-        }
-        assert!(elapsed_ms(started_at) < 60_000, "{log}");
-        sleep_until(monotonic() + Duration::from_millis(20));
-    }
+        let line =
+            log.split("\"Listening on\" address=").nth(1).and_then(|rest| rest.split_once('\n'));
+        line.map(|(address, _)| address.to_owned()).ok_or(log)
+    })
 }
 
 fn start_alertmanager(fixture: &SendFixture) -> Process {
