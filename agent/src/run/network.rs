@@ -30,6 +30,7 @@ use mio::{Interest, Registry, Waker};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
+use strobe_wire::back_off::BackOff;
 use strobe_wire::enrol::{EnrolError, EnrolmentClient};
 use strobe_wire::link::{
     DistrustReason, LinkConfig, LinkError, LinkEvent, LinkSide, LinkSocket, OffloadMode, QuicLink,
@@ -93,7 +94,7 @@ pub(super) enum NetworkTask {
         token: EnrolmentToken,
         attempt: Option<Box<EnrolmentClient>>,
         next: Instant,
-        wait: Duration,
+        back_off: BackOff,
     },
     /// Sending frames.
     Send(Box<Uplink>),
@@ -318,7 +319,7 @@ impl NetworkDriver {
         now: Instant,
         task: &mut NetworkTask,
     ) -> Result<Option<NetworkTask>, AgentError> {
-        let NetworkTask::Enrol { token, attempt, next, wait } = task else { return Ok(None) };
+        let NetworkTask::Enrol { token, attempt, next, back_off } = task else { return Ok(None) };
         let outcome = match attempt {
             Some(enrol) => poll_enrolment(now, enrol, &mut self.link),
             None if now < *next => return Ok(None),
@@ -377,10 +378,10 @@ impl NetworkDriver {
             }
             Err(error) => {
                 // Anything but a refusal may be temporary, so retry with a growing delay.
+                let wait = back_off.failed_evenly();
                 log::warn!("{error}; retrying in {wait:.1?}");
                 self.link.close_all(now, "enrolment failed");
-                (*attempt, *next) = (None, now + *wait);
-                *wait = (*wait * 2).min(RETRY_MAX);
+                (*attempt, *next) = (None, now + wait);
                 let mut status = self.parts.status.lock().unwrap_or_else(PoisonError::into_inner);
                 status.last_error = error.to_string();
                 Ok(None)
@@ -533,7 +534,12 @@ impl NetworkDriver {
 }
 
 fn enrolment_task(token: EnrolmentToken, now: Instant) -> NetworkTask {
-    NetworkTask::Enrol { token, attempt: None, next: now, wait: RETRY_MIN }
+    NetworkTask::Enrol {
+        token,
+        attempt: None,
+        next: now,
+        back_off: BackOff::even(RETRY_MIN, RETRY_MAX),
+    }
 }
 
 fn poll_enrolment(

@@ -14,6 +14,7 @@ use std::time::Duration;
 use strobe_aggregator::output_series::{OutputFormat, OutputRound, OutputSeries};
 use strobe_scrape::config::ReceiverConfig;
 use strobe_store::FollowedSample;
+use strobe_wire::back_off::BackOff;
 
 pub(super) struct HttpReceiver {
     pub(super) config: Arc<ReceiverConfig>,
@@ -82,7 +83,9 @@ impl HttpReceiver {
     fn send(&self, batch: &[FollowedSample], mut context: RoundContext<'_>) {
         let queue = self.config.queue;
         let mut batch = batch.to_vec();
-        let mut backoff_ms = queue.backoff_ms_min;
+        let duration = |ms: i64| Duration::from_millis(ms.unsigned_abs());
+        let mut back_off =
+            BackOff::even(duration(queue.backoff_ms_min), duration(queue.backoff_ms_max));
         while !context.stopping.is_set() {
             let oldest_ms = queue.age_ms_max.map_or(i64::MIN, |age_ms| wall_ms() - age_ms);
             let too_old = batch.extract_if(.., |it| it.at_ms < oldest_ms).count();
@@ -92,7 +95,7 @@ impl HttpReceiver {
             }
 
             let reply = self.post(&context.series.encode(&batch), context.user_agent);
-            let wait_ms = reply.as_ref().map_or(0, |it| it.retry_after_ms).max(backoff_ms);
+            let retry_after_ms = reply.as_ref().map_or(0, |reply| reply.retry_after_ms.max(0));
             match reply {
                 Ok(ReceiverReply { status: 200..300, .. }) => {
                     self.splits_left.fetch_add(1, Ordering::Relaxed);
@@ -106,8 +109,7 @@ impl HttpReceiver {
                 Err(why) => lock(context.status).note_failure(why),
             }
             context.is_repeat = true;
-            context.stopping.sleep(Duration::from_millis(wait_ms.unsigned_abs()));
-            backoff_ms = backoff_ms.saturating_mul(2).min(queue.backoff_ms_max);
+            context.stopping.sleep(duration(retry_after_ms).max(back_off.failed_evenly()));
         }
     }
 

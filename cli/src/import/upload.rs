@@ -9,6 +9,7 @@ use std::ops::RangeInclusive;
 use std::sync::mpsc::Receiver;
 use std::time::Duration;
 use strobe_formats::remote_write::{WriteTally, compress};
+use strobe_wire::back_off::BackOff;
 use strobe_wire::message::ApiRequest;
 
 /// The samples that the broker would not store.
@@ -113,8 +114,9 @@ pub(super) fn upload(
 
 #[expect(clippy::disallowed_methods, reason = "it waits for a broker that is busy or restarting")]
 fn send_patiently(client: &PollingClient<'_>, request: &ApiRequest) -> Result<(), String> {
-    let mut pause = Duration::from_millis(125);
+    let mut back_off = BackOff::even(Duration::from_millis(125), PAUSE_MAX);
     loop {
+        let pause = back_off.failed_evenly();
         match client.send(request.clone()) {
             Ok(_) => return Ok(()),
             Err(PollError::Temporary(why)) if pause < PAUSE_MAX => {
@@ -123,7 +125,6 @@ fn send_patiently(client: &PollingClient<'_>, request: &ApiRequest) -> Result<()
                     complain(&format!("{why}; retrying"));
                 }
                 std::thread::sleep(pause);
-                pause *= 2;
             }
             Err(PollError::Temporary(why) | PollError::Final(why)) => return Err(why),
         }

@@ -20,6 +20,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use strobe_log_store::LogSnapshot;
+use strobe_wire::back_off::BackOff;
 use strobe_wire::logs::LogLabel;
 
 struct MysqlArchiveWriteLoop {
@@ -76,7 +77,7 @@ pub(in crate::logs) fn start(
 
 impl MysqlArchiveWriteLoop {
     fn run(mut self) {
-        let mut pause = FIRST_RETRY;
+        let mut back_off = BackOff::even(FIRST_RETRY, RETRY_MAX);
         while !self.stopping.is_set() {
             let Err(why) = self.serve_connection() else { return };
 
@@ -89,8 +90,10 @@ impl MysqlArchiveWriteLoop {
                 self.logged = Some(why.to_string());
             }
 
-            pause = if was_up { FIRST_RETRY } else { (pause * 2).min(RETRY_MAX) };
-            std::thread::park_timeout(pause);
+            if was_up {
+                back_off.succeeded();
+            }
+            std::thread::park_timeout(back_off.failed_evenly());
         }
     }
 

@@ -18,6 +18,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use strobe_bucket::{DiskPolicy, FolderWriter, StagedFiles};
 use strobe_journal::cold::{SegmentOutline, is_segment};
+use strobe_wire::back_off::BackOff;
 
 struct ArchiveLoop {
     parts: BrokerParts,
@@ -25,8 +26,7 @@ struct ArchiveLoop {
     backups: Arc<BackupService>,
     encryption: Option<Arc<EncryptionService>>,
     writer: FolderWriter,
-    /// Rounds in a row that have failed.
-    failures: u32,
+    back_off: BackOff,
     scrubbed_ms: u64,
 }
 
@@ -42,7 +42,7 @@ pub(super) fn start(parts: &BrokerParts, services: &OperationServices) -> Result
         bucket,
         backups: Arc::clone(&services.backup),
         encryption: services.encryption.clone(),
-        failures: 0,
+        back_off: BackOff::even(2 * FIRST_PAUSE, Duration::MAX),
         scrubbed_ms: 0,
     };
     archive.publish();
@@ -76,7 +76,7 @@ impl ArchiveLoop {
             (Some(_), None) => log::info!("the archive works again"),
             _ => {}
         }
-        self.failures = if problem.is_some() { self.failures.saturating_add(1) } else { 0 };
+        let has_failed = problem.is_some();
 
         let evicted_bytes = self.writer.evicted_bytes(&self.parts.config.dir);
         self.bucket.update(|status| {
@@ -84,11 +84,11 @@ impl ArchiveLoop {
             status.evicted_bytes = evicted_bytes;
             status.rounds_ended += 1;
         });
-        if self.failures == 0 {
-            next
-        } else {
-            monotonic() + interval.min(FIRST_PAUSE * (1 << self.failures.min(16)))
+        if has_failed {
+            return monotonic() + interval.min(self.back_off.failed_evenly());
         }
+        self.back_off.succeeded();
+        next
     }
 
     fn round(&mut self, until: Instant) -> Result<(), Box<dyn Error>> {

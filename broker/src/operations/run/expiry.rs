@@ -5,6 +5,7 @@ use crate::parts::BrokerParts;
 use crate::system::error::BrokerError;
 use std::sync::Arc;
 use std::time::Duration;
+use strobe_wire::back_off::BackOff;
 
 pub(super) fn start(parts: &BrokerParts, guard: Arc<ExpiryGuard>) -> Result<(), BrokerError> {
     let stopping = parts.threads.stop_flag();
@@ -15,7 +16,7 @@ pub(super) fn start(parts: &BrokerParts, guard: Arc<ExpiryGuard>) -> Result<(), 
         let mut logged = None;
         let mut saved_ms = 0;
         // Queries show expired lines until the retention is known, so the first turns follow each other closely.
-        let mut pause = FIRST_PAUSE;
+        let mut back_off = BackOff::even(FIRST_PAUSE, PAUSE_MAX);
         loop {
             let is_last_turn = stopping.is_set();
             let trusted_ms = guard.update();
@@ -37,8 +38,7 @@ pub(super) fn start(parts: &BrokerParts, guard: Arc<ExpiryGuard>) -> Result<(), 
             }
             logged = delay;
 
-            std::thread::park_timeout(pause);
-            pause = (pause * 2).min(PAUSE_MAX);
+            std::thread::park_timeout(back_off.failed_evenly());
         }
     })
 }

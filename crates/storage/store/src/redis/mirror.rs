@@ -33,6 +33,7 @@ use redis::RedisResult;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
+use strobe_wire::back_off::BackOff;
 
 /// Follows a store and writes its sealed blocks to Redis; one thread owns it.
 #[derive(Debug)]
@@ -51,7 +52,7 @@ pub struct RedisMirror {
     pub(super) lineage: LineageFile,
     counts: Arc<Mutex<MirrorCounts>>,
     pub(super) stopping: Arc<AtomicBool>,
-    backoff: Duration,
+    back_off: BackOff,
     /// The failure that was logged last, so that it is not repeated.
     logged_failure: Option<RedisFailure>,
     pub(super) marks: MirrorMarks,
@@ -143,7 +144,7 @@ impl RedisMirror {
             lineage,
             counts: Arc::default(),
             stopping,
-            backoff: BACKOFF_MIN,
+            back_off: BackOff::even(BACKOFF_MIN, BACKOFF_MAX),
             logged_failure: None,
             marks: MirrorMarks::none(),
             has_catalog: false,
@@ -205,7 +206,7 @@ impl RedisMirror {
                 if self.logged_failure.take().is_some() {
                     log::info!("Redis at {} is accepting blocks again", self.target.address);
                 }
-                self.backoff = BACKOFF_MIN;
+                self.back_off.succeeded();
                 self.update_counts(|counts| counts.connected = true);
 
                 // The pauses count down by the waits that are returned, so they need no clock.
@@ -234,9 +235,7 @@ impl RedisMirror {
                 let missing = self.missing_segments();
                 self.note_lag(&missing, now_ms);
                 self.add_unsent(&missing);
-                let wait = self.backoff;
-                self.backoff = (wait * 2).min(BACKOFF_MAX);
-                wait
+                self.back_off.failed_evenly()
             }
         }
     }
