@@ -11,6 +11,8 @@ mod value;
 
 #[doc(hidden)]
 pub use lists::list_items;
+#[doc(hidden)]
+pub use units::prometheus_duration_ms;
 pub use units::{duration_ms, duration_within, size_bytes, size_within};
 pub use value::SettingSource;
 

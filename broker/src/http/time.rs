@@ -3,6 +3,7 @@
 use super::form::FormParams;
 use super::query_error::ApiError;
 use jiff::civil::{DateTime, date};
+use strobe_wire::settings::prometheus_duration_ms;
 
 /// Beyond any time that can be stored: 2^52 ms.
 pub(crate) const FAR_MS: i64 = 1 << 52;
@@ -74,31 +75,7 @@ pub(crate) fn whole_ms(ms: f64) -> Option<i64> {
 
 /// Parses a duration like `1h30m` into ms.
 fn parse_units(text: &str) -> Option<i64> {
-    const UNITS: [(&str, i64); 7] = [
-        ("y", 31_536_000_000),
-        ("w", 604_800_000),
-        ("d", 86_400_000),
-        ("h", 3_600_000),
-        ("m", 60_000),
-        ("s", 1000),
-        ("ms", 1),
-    ];
-
-    // The loop runs at least once, so that an empty text is refused.
-    let (mut rest, mut next_unit, mut total_ms) = (text, 0, 0_i64);
-    while !rest.is_empty() || next_unit == 0 {
-        let digits = rest.find(|letter: char| !letter.is_ascii_digit())?;
-        let (number, tail) = rest.split_at_checked(digits)?;
-        let letters = tail.find(|letter: char| letter.is_ascii_digit()).unwrap_or(tail.len());
-        let (unit, tail) = tail.split_at_checked(letters)?;
-
-        // Units stand largest first, and each at most once.
-        let at = UNITS.iter().position(|(name, _)| *name == unit).filter(|at| next_unit <= *at)?;
-        let ms = number.parse::<i64>().ok()?.checked_mul(UNITS.get(at)?.1)?;
-        total_ms = total_ms.checked_add(ms).filter(|total_ms| *total_ms <= FAR_MS)?;
-        (rest, next_unit) = (tail, at + 1);
-    }
-    Some(total_ms)
+    i64::try_from(prometheus_duration_ms(text)?).ok().filter(|total_ms| *total_ms <= FAR_MS)
 }
 
 /// Parses a time like `2024-02-29T12:30:00.5Z` or `…+02:00` into ms since the epoch.

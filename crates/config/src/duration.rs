@@ -1,5 +1,7 @@
 //! Durations as Prometheus writes them: whole numbers with units, the largest unit first, as in `1h30m`.
 
+use strobe_wire::settings::prometheus_duration_ms;
+
 /// Parses a duration into milliseconds.
 ///
 /// # Errors
@@ -13,25 +15,9 @@ pub fn parse_ms(text: &str) -> Result<i64, String> {
             "`{text:.40}` is not a duration; expected a value such as 500ms, 30s, 5m, 1h30m, 2d or 1w"
         )
     };
-
-    // All parts share one pass over the units, so each unit must be smaller than the one before.
-    let mut units = UNITS.iter();
-    let (mut rest, mut total_ms) = (text, 0_i64);
-    loop {
-        let (digits, tail) = rest.split_at(rest.bytes().take_while(u8::is_ascii_digit).count());
-        let (unit, tail) = tail.split_at(tail.bytes().take_while(u8::is_ascii_lowercase).count());
-        let count: i64 = digits.parse().map_err(|_| invalid())?;
-        let (_, unit_ms) = units.find(|(name, _)| *name == unit).ok_or_else(invalid)?;
-
-        total_ms = total_ms.saturating_add(count.saturating_mul(*unit_ms));
-        if DURATION_MS_MAX < total_ms {
-            return Err(format!("`{text:.40}` is longer than 292 years"));
-        }
-        if tail.is_empty() {
-            return Ok(total_ms);
-        }
-        rest = tail;
-    }
+    let total_ms = prometheus_duration_ms(text).ok_or_else(invalid)?;
+    let total_ms = i64::try_from(total_ms).ok().filter(|total_ms| *total_ms <= DURATION_MS_MAX);
+    total_ms.ok_or_else(|| format!("`{text:.40}` is longer than 292 years"))
 }
 
 /// Prints milliseconds in the form that [`parse_ms`] reads. A negative duration prints as `0s`.

@@ -32,6 +32,26 @@ pub fn duration_ms(text: &str) -> Result<u64, String> {
     }
 }
 
+/// Parses a duration as Prometheus writes it: whole numbers with units, the largest unit first, as in `1h30m`.
+/// One that is too long for the result is `u64::MAX`. Each caller has its own limit.
+#[doc(hidden)]
+#[must_use]
+pub fn prometheus_duration_ms(mut text: &str) -> Option<u64> {
+    // All parts share one pass over the units, so each unit must be smaller than the one before.
+    let mut units = DURATION_UNITS.iter();
+    let mut total_ms = 0_u64;
+    loop {
+        let count: u64 = take_prefix(&mut text, |byte| byte.is_ascii_digit()).parse().ok()?;
+        let unit = take_prefix(&mut text, |byte| byte.is_ascii_lowercase());
+        let (_, unit_ms) = units.find(|(name, _)| *name == unit)?;
+
+        total_ms = total_ms.saturating_add(count.saturating_mul(*unit_ms));
+        if text.is_empty() {
+            return Some(total_ms);
+        }
+    }
+}
+
 /// Parses `512`, `64KiB`, `10MiB`, `2.5GiB`, `10Gi` or `1TiB` into bytes. `KB`, `MB`, `GB` and `TB` are powers of
 /// 1,000.
 ///

@@ -2,6 +2,7 @@
 //! `1_000`. They are computed here, and the parser is given plain ones.
 
 use crate::tokens::{Token, TokenKind, first_token};
+use strobe_wire::settings::prometheus_duration_ms;
 
 /// What is wrong with a duration, and at which byte of the query.
 pub(crate) struct DurationError {
@@ -192,20 +193,12 @@ impl<'a> DurationReader<'a> {
     }
 }
 
-/// Reads numbers that fit 32 bits, each with a smaller unit than the one before.
-pub(crate) fn duration_seconds(mut rest: &str) -> Option<f64> {
-    let mut units = UNITS_MS.iter();
-    let mut total_ms = 0.0;
-    loop {
-        let (digits, tail) = rest.split_at(rest.find(|letter: char| !letter.is_ascii_digit())?);
-        let (unit, tail) =
-            tail.split_at(tail.find(|letter: char| letter.is_ascii_digit()).unwrap_or(tail.len()));
-        total_ms += f64::from(digits.parse::<u32>().ok()?) * units.find(|it| it.0 == unit)?.1;
-        if tail.is_empty() {
-            return Some(total_ms / 1000.0);
-        }
-        rest = tail;
-    }
+/// Reads a duration whose numbers fit 32 bits, as `promql-parser` requires.
+#[expect(clippy::cast_precision_loss, reason = "exact up to 285,000 years")]
+pub(crate) fn duration_seconds(text: &str) -> Option<f64> {
+    let total_ms = prometheus_duration_ms(text)?;
+    let mut numbers = text.split(char::is_alphabetic).filter(|digits| !digits.is_empty());
+    numbers.all(|digits| digits.parse::<u32>().is_ok()).then(|| total_ms as f64 / 1000.0)
 }
 
 /// Reads a number, in which an underscore may stand between two digits.
@@ -234,15 +227,6 @@ fn plain(ms: f64) -> String {
 }
 
 const HOUR_MS: f64 = 3_600_000.0;
-const UNITS_MS: [(&str, f64); 7] = [
-    ("y", 8760.0 * HOUR_MS),
-    ("w", 168.0 * HOUR_MS),
-    ("d", 24.0 * HOUR_MS),
-    ("h", HOUR_MS),
-    ("m", 60_000.0),
-    ("s", 1000.0),
-    ("ms", 1.0),
-];
 /// What Go's nanoseconds can hold.
 const SECONDS_MAX: f64 = 9.2e9;
 const OPERANDS_MAX: usize = 64;
