@@ -15,6 +15,8 @@ pub use crate::deprecated::names::in_root::*;
 #[doc(hidden)]
 pub mod at_rest;
 pub mod back_off;
+#[doc(hidden)]
+pub mod bounded_cache;
 pub mod burst;
 pub mod enrol;
 pub mod fleet_config;

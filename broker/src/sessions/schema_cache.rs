@@ -2,18 +2,15 @@
 //!
 //! Most hosts of a fleet announce the same schemas, on every connection. Decoding, checking and hashing one of 112
 //! columns is a tenth of what the whole connection costs the network thread.
-//!
-//! A full cache is emptied. That loses nothing but time: the common schemas are back with the next host.
 
-use std::collections::HashMap;
 use std::sync::Arc;
+use strobe_wire::bounded_cache::{BoundedCache, CacheRoom};
 use strobe_wire::ids::SchemaId;
 use strobe_wire::schema::Schema;
 
 #[derive(Debug, Default)]
 pub(super) struct SchemaCache {
-    by_message: HashMap<Box<[u8]>, CheckedSchema>,
-    message_bytes: usize,
+    by_message: BoundedCache<Arc<[u8]>, CheckedSchema>,
 }
 
 /// A schema that has passed [`Schema::check`], and its id.
@@ -25,8 +22,8 @@ pub(super) struct CheckedSchema {
 
 impl SchemaCache {
     /// Returns the schema that a control message with this body announces, if it was seen before.
-    pub(super) fn find(&self, body: &[u8]) -> Option<CheckedSchema> {
-        self.by_message.get(body).cloned()
+    pub(super) fn find(&mut self, body: &[u8]) -> Option<CheckedSchema> {
+        self.by_message.find(body).cloned()
     }
 
     pub(super) fn remember(&mut self, body: &[u8], schema: CheckedSchema) {
@@ -35,11 +32,8 @@ impl SchemaCache {
             return;
         }
 
-        if MESSAGE_BYTES_MAX < self.message_bytes + body.len() {
-            *self = Self::default();
-        }
-        self.message_bytes += body.len();
-        self.by_message.insert(body.into(), schema);
+        let room = CacheRoom { entry_bytes: body.len(), bytes_max: MESSAGE_BYTES_MAX };
+        self.by_message.insert(body.into(), schema, room);
     }
 }
 
@@ -63,8 +57,7 @@ mod tests {
             cache.remember(&body, schema(id));
 
             assert_eq!(cache.find(&body).map(|found| found.id), Some(SchemaId(id)));
-            let kept: usize = cache.by_message.keys().map(|body| body.len()).sum();
-            assert!(kept <= MESSAGE_BYTES_MAX, "{kept}");
+            assert!(cache.by_message.bytes() <= MESSAGE_BYTES_MAX);
         }
     }
 

@@ -3,66 +3,31 @@
 use super::index::SegmentIndex;
 use super::reader::Segment;
 use crate::error::LogStoreError;
-use foldhash::HashMap;
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
+use strobe_wire::bounded_cache::{BoundedCache, CacheRoom};
+use strobe_wire::sync::lock;
 
-/// Recently used indexes.
+/// Recently used indexes, by the number of their segment.
 #[derive(Debug, Default)]
-pub(crate) struct IndexCache(Mutex<CachedIndexes>);
-
-#[derive(Debug, Default)]
-struct CachedIndexes {
-    by_use: BTreeMap<u64, Arc<SegmentIndex>>,
-    /// From a segment's number to its key in `by_use`.
-    last_uses: HashMap<u64, u64>,
-    uses: u64,
-    bytes: u64,
-}
+pub(crate) struct IndexCache(Mutex<BoundedCache<u64, Arc<SegmentIndex>>>);
 
 impl IndexCache {
     pub(crate) fn load(&self, segment: &Segment) -> Result<Arc<SegmentIndex>, LogStoreError> {
-        let mut cached = self.lock();
-        if let Some(index) = cached.remove(segment.summary.number) {
-            cached.insert(Arc::clone(&index));
-            return Ok(index);
+        let number = segment.summary.number;
+        if let Some(index) = lock(&self.0).find(&number) {
+            return Ok(Arc::clone(index));
         }
-        drop(cached);
 
         let index = Arc::new(segment.file.read_index()?);
-        self.lock().insert(Arc::clone(&index));
+        let entry_bytes = usize::try_from(index.summary.index_bytes).unwrap_or(CACHE_BYTES_MAX);
+        let room = CacheRoom { entry_bytes, bytes_max: CACHE_BYTES_MAX };
+        lock(&self.0).insert(number, Arc::clone(&index), room);
         Ok(index)
     }
 
     pub(crate) fn forget(&self, number: u64) {
-        self.lock().remove(number);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, CachedIndexes> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0).remove(&number);
     }
 }
 
-impl CachedIndexes {
-    fn insert(&mut self, index: Arc<SegmentIndex>) {
-        self.remove(index.summary.number);
-        while self.bytes + index.summary.index_bytes > CACHE_BYTES_MAX
-            && let Some((_, oldest)) = self.by_use.first_key_value()
-        {
-            self.remove(oldest.summary.number);
-        }
-
-        self.uses += 1;
-        self.bytes += index.summary.index_bytes;
-        self.last_uses.insert(index.summary.number, self.uses);
-        self.by_use.insert(self.uses, index);
-    }
-
-    fn remove(&mut self, number: u64) -> Option<Arc<SegmentIndex>> {
-        let index = self.by_use.remove(&self.last_uses.remove(&number)?)?;
-        self.bytes -= index.summary.index_bytes;
-        Some(index)
-    }
-}
-
-const CACHE_BYTES_MAX: u64 = 32 << 20;
+const CACHE_BYTES_MAX: usize = 32 << 20;

@@ -5,14 +5,14 @@ use crate::context::{Evaluation, QueryAudience};
 use crate::limits::QueryLimits;
 use crate::value::{RawSeries, StepGrid};
 use crate::version::PromQlVersion;
-use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex};
 use strobe_store::ChangeMark;
+use strobe_wire::bounded_cache::{BoundedCache, CacheRoom};
 use strobe_wire::sync::lock;
 
 /// The results of one engine and its clones.
 #[derive(Debug, Default)]
-pub(crate) struct ResultCache(Mutex<CacheTable>);
+pub(crate) struct ResultCache(Mutex<BoundedCache<Arc<ResultKey>, Arc<CachedResult>>>);
 
 /// All that a step's value depends on, besides its time and the samples.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -40,22 +40,6 @@ pub(super) struct CachedResult {
     pub(super) marks: Vec<ChangeMark>,
 }
 
-#[derive(Debug, Default)]
-struct CacheTable {
-    entries: HashMap<Arc<ResultKey>, CacheEntry>,
-    /// The keys by their entries' numbers. An entry that is used is replaced, so this is the order of use.
-    order: BTreeMap<u64, Arc<ResultKey>>,
-    last_number: u64,
-    bytes: usize,
-}
-
-#[derive(Debug)]
-struct CacheEntry {
-    result: Arc<CachedResult>,
-    number: u64,
-    bytes: usize,
-}
-
 impl ResultKey {
     pub(super) fn new(query: &CacheableQuery<'_>, evaluation: &Evaluation<'_>) -> Self {
         let StepGrid { start_ms, step_ms, count } = query.steps;
@@ -74,7 +58,7 @@ impl ResultKey {
 
 impl ResultCache {
     pub(super) fn find(&self, key: &ResultKey) -> Option<Arc<CachedResult>> {
-        lock(&self.0).entries.get(key).map(|entry| Arc::clone(&entry.result))
+        lock(&self.0).find(key).cloned()
     }
 
     /// Keeps what `make` returns, unless its series, of `series_bytes`, would displace too many others.
@@ -90,35 +74,12 @@ impl ResultCache {
             return;
         }
         let result = Arc::new(make());
-
-        let mut table = lock(&self.0);
-        table.remove(&key);
-        while table.bytes + bytes > bytes_max
-            && let Some(oldest) = table.order.values().next().cloned()
-        {
-            table.remove(&oldest);
-        }
-
-        table.last_number += 1;
-        table.bytes += bytes;
-        let number = table.last_number;
-        let key = Arc::new(key);
-        table.order.insert(number, Arc::clone(&key));
-        table.entries.insert(key, CacheEntry { result, number, bytes });
+        lock(&self.0).insert(Arc::new(key), result, CacheRoom { entry_bytes: bytes, bytes_max });
     }
 
     /// Returns about how much memory the results take.
     pub(crate) fn bytes(&self) -> usize {
-        lock(&self.0).bytes
-    }
-}
-
-impl CacheTable {
-    fn remove(&mut self, key: &ResultKey) {
-        if let Some(entry) = self.entries.remove(key) {
-            self.order.remove(&entry.number);
-            self.bytes -= entry.bytes;
-        }
+        lock(&self.0).bytes()
     }
 }
 

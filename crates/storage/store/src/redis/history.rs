@@ -9,7 +9,6 @@ use super::config::RedisConfig;
 use super::error::RedisError;
 use super::extent::{ExpiryTimes, StoreExtent};
 use super::failure::RedisFailure;
-use super::history_cache::{HistoryCache, HistoryCacheKey};
 use super::keys::{BlockAddress, RedisKeys, span_ms};
 use super::lineage::LineageFile;
 use super::link::{ReadPreference, RedisLink};
@@ -23,6 +22,7 @@ use redis::RedisResult;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
+use strobe_wire::bounded_cache::{BoundedCache, CacheRoom};
 
 /// The readers' side of Redis.
 #[derive(Debug)]
@@ -37,7 +37,7 @@ pub(crate) struct RedisHistory {
     clock: fn() -> Instant,
     idle: Mutex<Vec<RedisLink>>,
     outage: Mutex<Option<RedisOutage>>,
-    cache: Mutex<HistoryCache>,
+    cache: Mutex<BoundedCache<HistoryCacheKey, Arc<Vec<u8>>>>,
     stores: Mutex<Arc<KnownStores>>,
     // All atomics here are relaxed: none of them guards other data.
     /// Blocks that Redis has and this directory never had end before this time.
@@ -319,8 +319,9 @@ impl RedisHistory {
                 step_ms,
                 address,
             };
-            let mut cached: Vec<Option<Arc<Vec<u8>>>> = self
-                .with_cache(|cache| chunk.iter().map(|item| cache.find(&key_of(item))).collect());
+            let mut cached: Vec<Option<Arc<Vec<u8>>>> = self.with_cache(|cache| {
+                chunk.iter().map(|item| cache.find(&key_of(item)).cloned()).collect()
+            });
 
             // Only cache misses are requested, so the answers line up with the empty slots.
             let mut batch = CommandBatch::default();
@@ -343,7 +344,11 @@ impl RedisHistory {
                     let Some(block) = self.decrypt(query, &key, bytes).map(Arc::new) else {
                         continue;
                     };
-                    self.with_cache(|cache| cache.keep(key_of(item), &block));
+                    let room = CacheRoom {
+                        entry_bytes: block.len() + CACHE_ENTRY_BYTES,
+                        bytes_max: CACHE_BYTES_MAX,
+                    };
+                    self.with_cache(|cache| cache.insert(key_of(item), Arc::clone(&block), room));
                     *slot = Some(block);
                 }
             }
@@ -382,9 +387,19 @@ impl RedisHistory {
         None
     }
 
-    fn with_cache<T>(&self, act: impl FnOnce(&mut HistoryCache) -> T) -> T {
+    fn with_cache<T>(
+        &self,
+        act: impl FnOnce(&mut BoundedCache<HistoryCacheKey, Arc<Vec<u8>>>) -> T,
+    ) -> T {
         act(&mut self.cache.lock().unwrap_or_else(PoisonError::into_inner))
     }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+struct HistoryCacheKey {
+    source: u128,
+    step_ms: u32,
+    address: BlockAddress,
 }
 
 /// One answer of the index.
@@ -406,3 +421,6 @@ const IDLE_MAX: usize = 4;
 const BLOCKS_PER_BATCH: usize = 64;
 /// The bound for one source and step: 7 days of 100 sections.
 const ADDRESSES_MAX: usize = 1 << 17;
+const CACHE_BYTES_MAX: usize = 64 << 20;
+/// What the cache itself takes for a block.
+const CACHE_ENTRY_BYTES: usize = 256;

@@ -78,7 +78,6 @@ mod failure;
 mod fence;
 pub(crate) mod foreign;
 mod history;
-mod history_cache;
 mod horizons;
 mod host_directory;
 mod import;

@@ -12,10 +12,11 @@
 use super::schema_codec::{put_schema, take_schema};
 use crate::block::decompress;
 use crate::encryption::pages::{ByteRun, PagedFile};
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
+use strobe_wire::bounded_cache::{BoundedCache, CacheRoom};
 use strobe_wire::schema::{Column, Schema};
 
 /// Every schema that a store knows.
@@ -35,7 +36,7 @@ struct KnownSchemas {
     /// The file and its length.
     file: Option<(Arc<PagedFile>, u64)>,
     /// Schemas that were recently read from the file.
-    recent: SchemaCache,
+    recent: BoundedCache<u64, Arc<Schema>>,
     /// Schemas at rest that no section referred to at the last check.
     unused: HashSet<u64>,
 }
@@ -47,14 +48,6 @@ struct SchemaLocation {
     length: u32,
     unpacked_length: u32,
     crc: u32,
-}
-
-/// A first-in, first-out cache, bounded by bytes.
-#[derive(Debug, Default)]
-struct SchemaCache {
-    schemas: HashMap<u64, (Arc<Schema>, usize)>,
-    order: VecDeque<u64>,
-    bytes: usize,
 }
 
 impl SchemaCatalog {
@@ -93,8 +86,9 @@ impl SchemaCatalog {
 
     /// Returns a schema for reading. One that is at rest stays so.
     pub(crate) fn get(&self, id: u64) -> Option<Arc<Schema>> {
-        let known = self.known();
-        if let Some(schema) = known.in_use.get(&id).or_else(|| known.recent.get(id)) {
+        let mut known = self.known();
+        let KnownSchemas { in_use, recent, .. } = &mut *known;
+        if let Some(schema) = in_use.get(&id).or_else(|| recent.find(&id)) {
             return Some(Arc::clone(schema));
         }
 
@@ -103,7 +97,8 @@ impl SchemaCatalog {
         drop(known);
 
         let schema = Arc::new(read(&file, location)?);
-        self.known().recent.add(id, &schema);
+        let room = CacheRoom { entry_bytes: held_bytes(&schema), bytes_max: RECENT_BYTES };
+        self.known().recent.insert(id, Arc::clone(&schema), room);
         Some(schema)
     }
 
@@ -166,7 +161,7 @@ impl SchemaCatalog {
             known.at_rest.keys().filter(|id| !used.contains(id)).copied().collect();
         known.at_rest.retain(|id, _| !(unused.contains(id) && before.contains(id)));
         known.unused = unused;
-        known.recent = SchemaCache::default();
+        known.recent = BoundedCache::default();
 
         // The file is append-only, so it is rewritten once more than half of it is dead.
         let wanted: u64 = known.at_rest.values().map(|location| u64::from(location.length)).sum();
@@ -231,30 +226,6 @@ impl SchemaCatalog {
     }
 }
 
-impl SchemaCache {
-    fn get(&self, id: u64) -> Option<&Arc<Schema>> {
-        self.schemas.get(&id).map(|(schema, _)| schema)
-    }
-
-    fn add(&mut self, id: u64, schema: &Arc<Schema>) {
-        let bytes = held_bytes(schema);
-
-        // Two readers may have fetched the same schema, and it must be counted once.
-        if self.schemas.insert(id, (Arc::clone(schema), bytes)).is_some() {
-            return;
-        }
-
-        self.order.push_back(id);
-        self.bytes += bytes;
-        while RECENT_BYTES < self.bytes
-            && let Some(oldest) = self.order.pop_front()
-        {
-            let gone = self.schemas.remove(&oldest);
-            self.bytes -= gone.map_or(0, |(_, bytes)| bytes);
-        }
-    }
-}
-
 /// Returns whether the catalog holds the only reference.
 fn is_unreferenced(schema: &Arc<Schema>) -> bool {
     Arc::strong_count(schema) == 1
@@ -282,7 +253,7 @@ fn read(file: &PagedFile, location: SchemaLocation) -> Option<Schema> {
 
 /// zstd's fastest level: a schema is written once and seldom read.
 const LEVEL: i32 = 1;
-/// The bound of the [`SchemaCache`].
+/// The bound of [`KnownSchemas::recent`].
 const RECENT_BYTES: usize = 8 << 20;
 /// Less dead space than this is not worth a rewrite.
 const SLACK_BYTES: u64 = 1 << 20;
@@ -363,16 +334,5 @@ mod tests {
             assert_eq!(schemas.get(schema.id().0).as_deref(), Some(schema));
         }
         fs::remove_dir_all(dir).unwrap();
-    }
-
-    #[test]
-    fn what_was_asked_for_last_is_bounded() {
-        let mut recent = SchemaCache::default();
-        let schema = Arc::new(schema(1, 100));
-        for id in 0..10_000 {
-            recent.add(id, &schema);
-        }
-        assert!(recent.bytes <= RECENT_BYTES && recent.schemas.len() == recent.order.len());
-        assert!(recent.get(9_999).is_some() && recent.get(0).is_none());
     }
 }
