@@ -66,6 +66,7 @@ fn a_burst_that_is_asked_for_is_stored_beside_the_hosts_history() {
     assert!(steps.iter().all(|step| 0.0 < *step), "times go forward, each once");
     assert!(close * 2 > steps.len() && 200 < close, "{close} of {} are close", steps.len());
     let user = samples(r#"strobe_burst_cpu_seconds_total{instance="flown",mode="user"}[2m]"#);
+    assert!(user.len() > 1, "{user:?}");
     assert!(user.windows(2).all(|pair| pair[0].1 <= pair[1].1), "a counter counts");
     assert!(agent.terminate() && strobe.terminate(), "SIGTERM ends both well");
 }

@@ -42,10 +42,12 @@ fn drain_and_lose(name: &str, more: &[&str]) {
         let (gone, stays) = (round % 3, [(round + 1) % 3, (round + 2) % 3]);
         agents.wait_until_all_are_heard(30);
         // What is younger may still be on its way from an agent.
-        let rows = format!(
-            "count_over_time(node_load1[1h] @ {})",
-            crate::support::redis::now_ms() / 1000 - 5
-        );
+        let mut rows = String::new();
+        wait("each agent has a row that is 5 s old", 30, || {
+            let until_s = crate::support::redis::now_ms() / 1000 - 5;
+            rows = format!("count_over_time(node_load1[1h] @ {until_s})");
+            cluster.query(stays[0], &rows).0.len() == 3
+        });
         let before = cluster.query(stays[0], &rows);
 
         let is_over = AtomicBool::new(false);

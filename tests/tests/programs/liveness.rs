@@ -139,6 +139,7 @@ fn a_host_that_changes_its_broker_stays_up() {
     pause(32_000);
     assert_eq!(ups(&cluster, "min_over_time(up[10m]) == 1"), 6, "no false 0");
     let often = cluster.query(0, "max(count_over_time(up[30s]))").0;
+    assert_eq!(often.len(), 1, "`up` has no recent sample");
     assert!(often.values().all(|count| *count <= 3), "told by more than one: {often:?}");
 
     agents.stop();

@@ -35,8 +35,10 @@ fn answers_equal_those_of_prometheus() {
 
     let mut report = String::new();
     let (mut asked, mut bad) = (0, 0);
+    let mut has_result = Vec::new();
     for request in requests() {
         let theirs = prometheus.ask(&request.path, &request.query);
+        has_result.push(!theirs.1["data"]["result"][0].is_null());
         for (name, ours) in [("live", &live), ("sealed", &sealed)] {
             let ours = ask(&ours.engine, &request);
             asked += 1;
@@ -51,6 +53,9 @@ fn answers_equal_those_of_prometheus() {
     std::fs::remove_dir_all(&dir).unwrap();
     assert!(bad == 0, "{bad} of {asked} answers differ (seed {SEED}):\n{report}");
     assert!(500 < asked, "only {asked} requests were compared");
+
+    let result_count = has_result.iter().filter(|has_result| **has_result).count();
+    assert!(result_count > has_result.len() / 2, "only {result_count} requests had a result");
 }
 
 struct Ours {

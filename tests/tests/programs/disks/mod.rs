@@ -32,6 +32,7 @@ fn judge(mut cluster: Cluster, agents: Agents) -> u64 {
     let dirs: Vec<String> = (0..brokers).map(|at| cluster.dir(at)).collect();
     let frames = assert_stored(&dirs, &acknowledged);
     let stored = cluster.moments("node_load1");
+    assert!(!stored.is_empty(), "no host has a row");
     assert!(counted.iter().all(|counted| *counted == stored), "{counted:?}\n{stored:?}");
     frames
 }

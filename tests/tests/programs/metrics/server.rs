@@ -76,7 +76,9 @@ pub(crate) fn assert_stored_series_are_listed(families: &MetricFamilies) {
         });
     }
 
-    for series in query(&strobe.address, r#"{__name__=~".+"}"#) {
+    let stored = query(&strobe.address, r#"{__name__=~".+"}"#);
+    assert!(!stored.is_empty(), "the query for all series failed");
+    for series in stored {
         let name = series["metric"]["__name__"].as_str().unwrap();
         // The page about checks lists the series that have blackbox_exporter's names.
         let is_of_probes = name.starts_with("probe_")

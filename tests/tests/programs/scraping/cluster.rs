@@ -56,7 +56,9 @@ fn targets_move_between_brokers_without_stale_markers_or_doubled_samples() {
         &format!("min_over_time(count(up)[{}ms:100ms]) == 31", now_ms() - start_ms),
         1,
     );
-    for series in query(&client, "m[1h]") {
+    let scraped = query(&client, "m[1h]");
+    assert_eq!(scraped.len(), 30);
+    for series in scraped {
         let times: Vec<f64> = series["values"]
             .as_array()
             .expect("samples")

@@ -72,7 +72,9 @@ fn damaged_requests_are_answered_without_a_panic() {
     cluster.vector(COUNT, 9);
     cluster.engine().label_names(&selection(APP)).unwrap();
 
-    for request in cluster.requests.take() {
+    let requests = cluster.requests.take();
+    assert!(requests.len() >= 3, "each query must ask the peer");
+    for request in requests {
         assert_eq!(cluster.engine().answer_peer(&request)[..2], [1, 0]);
         for index in 0..request.len() {
             assert_eq!(cluster.engine().answer_peer(&request[..index])[..2], [1, 2]);

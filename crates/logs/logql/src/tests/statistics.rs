@@ -77,6 +77,7 @@ fn stored_templates_give_the_patterns_of_their_lines() {
         queries.map(|it| counts(&patterns(cluster, &format!("{SHOP} {it}"))))
     };
     let before = all(&cluster);
+    assert!(before.iter().all(|found| !found.is_empty()), "{before:?}");
 
     cluster.compact(1);
     assert_eq!(all(&cluster), before);

@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use strobe_promql::{QueryLimits, selector};
 
-fn check(pods: &PodStore, text: &str, range: TimeRange) {
+/// Returns the number of series that match.
+fn check(pods: &PodStore, text: &str, range: TimeRange) -> usize {
     let matchers = selector(text).unwrap();
     let compiled =
         Vec::from_iter(matchers.iter().map(|matcher| CompiledMatcher::new(matcher).unwrap()));
@@ -45,6 +46,7 @@ fn check(pods: &PodStore, text: &str, range: TimeRange) {
             "{context}"
         );
     }
+    wanted.len()
 }
 
 #[test]
@@ -62,12 +64,16 @@ fn lists_have_exactly_the_series_of_their_range() {
     for arrival in [Arrival::Live, Arrival::Backfilled, Arrival::Unsealed, Arrival::Restarted] {
         println!("{arrival:?}");
         let pods = PodStore::new("churn-lists", arrival);
+        let mut match_counts = selectors.map(|_| 0);
         for start_ms in (-1..16).map(|place| T0 + place * 41 * MINUTE + 10_000) {
             for length_ms in [2 * MINUTE, HOUR, 12 * HOUR] {
                 let range = TimeRange { start_ms, end_ms: start_ms + length_ms };
-                selectors.iter().for_each(|text| check(&pods, text, range));
+                for (text, count) in selectors.iter().zip(&mut match_counts) {
+                    *count += check(&pods, text, range);
+                }
             }
         }
+        assert!(!match_counts.contains(&0), "a selector never matches: {match_counts:?}");
     }
 }
 

@@ -267,6 +267,7 @@ fn a_long_window_counts_the_resets_inside_rows_and_ends_with_the_newest_sample()
         for call in ["increase", "resets", "count_over_time", "last_over_time", "max_over_time"] {
             let text = format!("{call}(requests_total[30d])");
             let [raw, aged] = twins.ask(&text, at_ms, at_ms, 1);
+            assert_eq!(raw.points.len(), 2, "{text}");
             for (point, wanted) in &raw.points {
                 let found = aged.points[point];
                 assert!(
@@ -291,6 +292,7 @@ fn a_spike_is_never_hidden() {
 fn series_that_have_ended_do_not_linger_in_sums() {
     let twins = Twins::new("linger");
     let [raw, aged] = twins.ask("count(pod_total)", START, END, MINUTE + 1_000);
+    assert!(raw.points.len() > 8000, "only {} points", raw.points.len());
     let extra = raw.points.iter().filter(|(point, wanted)| aged.points[point] > **wanted).count();
     assert!(extra <= 10, "{extra} of {}", raw.points.len());
 }
@@ -304,6 +306,7 @@ fn a_series_that_begins_or_ends_adds_no_more_than_it_has_counted() {
         let [raw, aged] = twins.ask(&query, START + DAY, END, 2 * MINUTE + 7_000);
         let most = raw.points.values().copied().fold(0.0, f64::max);
         let found = aged.points.values().copied().fold(0.0, f64::max);
+        assert!(found > 0.0, "{query} has no increase");
         assert!(found <= 1.3 * most, "{query}: {found} against {most}");
     }
 }
@@ -332,6 +335,7 @@ fn a_query_over_its_limit_reads_the_finest_tier_that_fits() {
 
     let exact = with_limit(40_000).unwrap();
     assert_eq!(exact.infos, [""; 0]);
+    assert!(exact.points.len() > 100, "only {} points", exact.points.len());
     for (samples_max, resolution) in [(20_000, "1-minute"), (2_000, "1-hour")] {
         let Answer { points, infos } = with_limit(samples_max).unwrap();
         let [info] = &infos[..] else { panic!("{infos:?}") };

@@ -103,7 +103,9 @@ fn assert_alike(one: &Fed, other: &Fed, until_ms: i64) {
             "sum_over_time(pushed[1h])",
         ] {
             let after = (at_ms - START) / MINUTE;
-            assert_eq!(one.ask(text, at_ms), other.ask(text, at_ms), "{text} after {after} min");
+            let wanted = other.ask(text, at_ms);
+            assert!(!wanted.is_empty(), "{text} has no result after {after} min");
+            assert_eq!(one.ask(text, at_ms), wanted, "{text} after {after} min");
         }
     }
 }

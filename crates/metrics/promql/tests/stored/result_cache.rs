@@ -95,6 +95,10 @@ fn remarks_are_those_of_the_whole_range() {
     for end_ms in [world.now_ms - 20_000, world.now_ms] {
         compare(&engine, "quantile(time(), gauge)", end_ms);
     }
+
+    let range = TimeRange { start_ms: T0, end_ms: world.now_ms };
+    let remarks = ask(&engine, "quantile(time(), gauge)", range, &QueryLimits::usual()).remarks;
+    assert!(remarks.concat().contains("between 0 and 1"), "{remarks:?}");
 }
 
 #[test]

@@ -89,6 +89,7 @@ fn names_of_what_ended_are_on_the_disk_and_answer() {
     write(&mut writer, 7..8, later);
     assert_eq!(in_memory(&store, 0..50), [7]);
     let again = dump(&store);
+    assert_eq!(again.len(), before.len());
     let grew = |(now, then): &(&Series, &Series)| now.1.len() == then.1.len() + 1;
     let changed: Vec<(&Series, &Series)> =
         again.iter().zip(&before).filter(|(now, then)| now != then).collect();

@@ -76,7 +76,9 @@ fn reference(place: &Place, fill: impl Fn(&mut ClockedStore)) -> Store {
 #[track_caller]
 fn assert_same_rollups(store: &Store, reference: &Store) {
     for step_ms in [60_000, HOUR_MS] {
-        assert!(rows(store, step_ms) == rows(reference, step_ms), "rows of {step_ms} ms differ");
+        let wanted = rows(reference, step_ms);
+        assert!(!wanted.is_empty(), "the reference has no rows of {step_ms} ms");
+        assert!(rows(store, step_ms) == wanted, "rows of {step_ms} ms differ");
     }
 }
 
