@@ -7,7 +7,7 @@ use strobe_agent::config as agent;
 use strobe_broker::config as broker;
 use strobe_log_pipeline::deploy::parse_pipeline_file;
 use strobe_viz::config as viz;
-use strobe_wire::fleet_config::{ConfigSection, FleetConfig, SectionScope};
+use strobe_wire::fleet_config::{self, ConfigSection, FleetConfig, SectionScope};
 use strobe_wire::message::Hello;
 use strobe_wire::secret_url::SecretUrl;
 use strobe_wire::settings::{
@@ -196,6 +196,9 @@ pub(crate) fn explain(name: Option<&str>, file: Option<&Path>) -> Result<String,
     let running =
         if name.starts_with("agent.") { "strobe-agent doctor" } else { "strobe config running" };
     let key = keys.iter().find(|key| key.name == name).ok_or_else(|| unknown_key(name, &keys))?;
+    if !fleet_config::AGENT.iter().chain(fleet_config::BROKER).any(|known| known.name == name) {
+        return Ok(about(key));
+    }
     Ok(format!(
         "{}\n  the fleet configuration may override this; for the effective value, run: {running}",
         about(key)
@@ -314,5 +317,13 @@ mod tests {
         let all = names.len();
         names.dedup();
         assert_eq!(names.len(), all);
+    }
+
+    #[test]
+    fn only_a_key_that_a_fleet_can_set_is_explained_as_such() {
+        let names_the_fleet = |name| explain(Some(name), None).unwrap().contains("may override");
+        assert!(names_the_fleet("broker.retention"));
+        assert!(names_the_fleet("agent.interval"));
+        assert!(!names_the_fleet("broker.ingest_threads"));
     }
 }
