@@ -413,7 +413,9 @@ fn the_docs_list_every_route() {
     let found = std::fs::read_to_string(path).unwrap();
 
     let mut wanted = found.split(HEAD).next().unwrap().to_owned() + HEAD;
-    for route in &*ROUTES {
+
+    // Only other brokers can call the rest.
+    for route in ROUTES.iter().filter(|route| route.access.name() != "peer") {
         let params = route.params.iter().map(|param| match param.is_required {
             true => format!("**`{}`**", param.name),
             false => format!("`{}`", param.name),

@@ -1,7 +1,7 @@
 //! Renders `docs/reference/metrics.md`.
 
 use crate::metrics::collectors::DocumentedCollector;
-use crate::metrics::family::MetricFamilies;
+use crate::metrics::family::{MetricFamilies, MetricFamily};
 use crate::metrics::server::{BROKER, GENERATED, VIZ};
 
 pub(crate) fn render(collectors: &[DocumentedCollector], families: &MetricFamilies) -> String {
@@ -33,10 +33,22 @@ fn table(families: &MetricFamilies, source: &str) -> String {
     let columns = if has_help { 4 } else { 3 };
     let row = |cells: [&str; 4]| format!("| {} |\n", cells[..columns].join(" | "));
 
-    let mut text = row(["metric", "type", "labels", "description"]) + &row(["---"; 4]);
+    // Metrics that differ only in their name share a row.
+    let mut rows: Vec<(Vec<String>, &MetricFamily)> = Vec::new();
     for (name, family) in listed {
+        let is_alike = |other: &MetricFamily| {
+            other.kind == family.kind && other.labels == family.labels && other.help == family.help
+        };
+        match rows.iter_mut().find(|(_, first)| is_alike(first)) {
+            Some((names, _)) => names.push(format!("`{name}`")),
+            None => rows.push((vec![format!("`{name}`")], family)),
+        }
+    }
+
+    let mut text = row(["metric", "type", "labels", "description"]) + &row(["---"; 4]);
+    for (names, family) in rows {
         let labels: Vec<_> = family.labels.iter().map(|label| format!("`{label}`")).collect();
-        text += &row([&format!("`{name}`"), &family.kind, &labels.join(", "), &family.help]);
+        text += &row([&names.join(", "), &family.kind, &labels.join(", "), &family.help]);
     }
     text
 }
