@@ -39,6 +39,7 @@ mod connection;
 mod connection_ids;
 mod endpoint;
 mod event;
+mod lending;
 mod refusal;
 #[cfg(feature = "lean-sessions")]
 mod server_session;
@@ -57,6 +58,8 @@ pub use event::{
     CloseReason, DistrustReason, IncomingDatagram, LinkCounters, LinkError, LinkEvent,
     OutgoingDatagrams, ReceiveProgress, StreamError, TrafficCounts,
 };
+#[doc(hidden)]
+pub use lending::LentConnection;
 pub use quinn_proto::StreamId;
 pub use slot::ConnId;
 pub use socket::{LinkSocket, OffloadMode, ReceiveTime, SocketConfig, SocketProgress};

@@ -134,7 +134,7 @@ impl WriteService {
     /// Commits what has been buffered, and waits for the disk.
     pub(crate) fn flush_scraped(&self) {
         let mut unconfirmed = lock(&self.scraped.unconfirmed);
-        let batch = std::mem::take(&mut *lock(&self.scraped.pending));
+        let mut batch = std::mem::take(&mut *lock(&self.scraped.pending));
         let count = batch.len() as u64;
         if count == 0 {
             return;
@@ -143,6 +143,7 @@ impl WriteService {
         unconfirmed.take_if(|answer| !matches!(answer.try_recv(), Err(TryRecvError::Empty)));
         let class =
             if unconfirmed.is_some() { Durability::Wal } else { self.settings.classes().usual };
+        self.encode(&mut batch, class);
         let (reply, answer) = sync_channel(1);
 
         // A full queue drops `reply`.

@@ -247,7 +247,7 @@ impl WriteService {
         self.commit(|class, reply| WriteCommand::Samples(series, class, reply).into())
     }
 
-    fn store_batch(&self, batch: SampleBatch) -> Result<(), String> {
+    fn store_batch(&self, mut batch: SampleBatch) -> Result<(), String> {
         let deadline = monotonic() + BACKFILL_WAIT;
         while batch.is_backfill() && self.intake.store.is_sealing_behind() {
             if monotonic() > deadline {
@@ -261,7 +261,18 @@ impl WriteService {
         if batch.is_empty() {
             Ok(())
         } else {
-            self.commit(|class, reply| WriterInput::Samples(batch, class, reply))
+            self.commit(|class, reply| {
+                self.encode(&mut batch, class);
+                WriterInput::Samples(batch, class, reply)
+            })
+        }
+    }
+
+    /// Encodes on the caller's thread, since there are many of those and one writer.
+    pub(super) fn encode(&self, batch: &mut SampleBatch, class: Durability) {
+        // Samples that are copied to Redis are logged with their names instead.
+        if !class.is_copied() {
+            self.intake.store.encode_batch(batch);
         }
     }
 

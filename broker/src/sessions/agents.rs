@@ -18,11 +18,11 @@ use crate::metrics::writer::{UnstoredFrames, WriteItem};
 use crate::settings::durability::Durability;
 use crate::storage::host_events::{DEPARTURE, HostEvent, STOPPED};
 use crate::storage::registry::{HostRegistry, HostRename};
-use bytes::Bytes;
 use foldhash::HashMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use strobe_store::DurableFrames;
+use strobe_wire::frame::{FrameError, SharedFrame};
 use strobe_wire::ids::{BootId, HostId};
 use strobe_wire::link::{CloseReason, ConnId, QuicLink};
 use strobe_wire::message::{AGENT_STOPS, ControlMessage, Hello, HostInfo, encode};
@@ -219,7 +219,7 @@ impl AgentSessions {
         &mut self,
         pipeline: &mut WritePipeline,
         stream: &StreamState,
-        bytes: Bytes,
+        opened: Result<SharedFrame, FrameError>,
         now_ms: i64,
     ) -> Result<(), String> {
         let session = stream.session()?;
@@ -227,7 +227,7 @@ impl AgentSessions {
             self.ingest.expect_batches(session);
         }
 
-        let frame = self.ingest.open_frame(bytes).map_err(|refusal| refusal.to_string())?;
+        let frame = self.ingest.count_opened(opened).map_err(|refusal| refusal.to_string())?;
         let verdict = self
             .ingest
             .check_frame(session, &frame.view(), now_ms)

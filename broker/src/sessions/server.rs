@@ -8,6 +8,7 @@ mod admissions;
 mod cluster;
 mod dashboards;
 mod logs;
+mod parallel_reads;
 mod receive;
 mod send;
 
@@ -41,6 +42,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 use strobe_journal::JournalPosition;
 use strobe_promql::CallerHandle;
+use strobe_wire::helper_threads::HelperThreads;
 use strobe_wire::link::{DistrustReason, QuicLink};
 use strobe_wire::message::{
     ApiRequest, ApiResponse, ControlMessage, HostQuestionKind, HttpAnswer, RequestOrigin,
@@ -205,6 +207,17 @@ impl SessionServer {
         now_ms: i64,
         on_request: &mut dyn FnMut(IncomingRequest),
     ) {
+        self.advance_with(&HelperThreads::default(), now, now_ms, on_request);
+    }
+
+    /// Like [`Self::advance`], but lets helpers read agents' streams.
+    pub(crate) fn advance_with(
+        &mut self,
+        helpers: &HelperThreads,
+        now: Instant,
+        now_ms: i64,
+        on_request: &mut dyn FnMut(IncomingRequest),
+    ) {
         // Certificates are checked before reading, so that nothing more is accepted from a revoked client.
         self.link.on_timeout(now);
         self.check_certificates(now, seconds(now_ms));
@@ -214,6 +227,8 @@ impl SessionServer {
         while let Some(event) = self.link.poll() {
             self.on_link_event(event, now);
         }
+
+        self.read_with_helpers(helpers, now, now_ms);
 
         // A stream that has more to read queues up again. Fixing the count keeps it from prolonging the turn.
         for _ in 0..self.connections.readable_count() {

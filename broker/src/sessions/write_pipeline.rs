@@ -30,8 +30,8 @@ pub(super) struct WritePipeline {
     schemas: BTreeSet<SchemaId>,
     /// The indexes of the `items` that came from a spool.
     replayed: BTreeSet<usize>,
-    /// Who has sent a frame since the last batch, and so is owed an acknowledgement.
-    active: BTreeSet<(HostBoot, SessionId)>,
+    /// Who has sent a frame since the last batch, and so is owed an acknowledgement. It may have repeats.
+    active: Vec<(HostBoot, SessionId)>,
 
     /// Batches that the writer has not reported on, oldest first.
     submitted: VecDeque<SubmittedTurn>,
@@ -92,7 +92,7 @@ impl WritePipeline {
             items: Vec::new(),
             schemas: BTreeSet::new(),
             replayed: BTreeSet::new(),
-            active: BTreeSet::new(),
+            active: Vec::new(),
             submitted: VecDeque::new(),
             last_turn: 0,
             frames_in_flight: 0,
@@ -130,10 +130,20 @@ impl WritePipeline {
 
     /// Notes that a session is to be acknowledged when the next batch is stored.
     pub(super) fn note_activity(&mut self, sender: HostBoot, session: SessionId) {
-        self.active.insert((sender, session));
+        // The frames of a tick come together.
+        if self.active.last() == Some(&(sender, session)) {
+            return;
+        }
+
+        // Duplicate frames are no items, so nothing else bounds this list while batches are held back.
+        if self.active.len() == self.active.capacity() {
+            self.sort_active();
+            self.active.reserve(self.active.len());
+        }
+        self.active.push((sender, session));
     }
 
-    /// Returns the hosts that have sent a frame since the last batch.
+    /// Returns the hosts that have sent a frame since the last batch, some of them repeatedly.
     pub(super) fn active_hosts(&self) -> impl Iterator<Item = HostId> {
         self.active.iter().map(|(sender, _)| sender.host)
     }
@@ -164,12 +174,12 @@ impl WritePipeline {
 
         // Every frame in the windows is now in this batch or in an earlier one, so what they say now may
         // be acknowledged when this batch is stored.
-        let active = std::mem::take(&mut self.active);
-        let hosts = || active.iter().map(|(sender, _)| sender.host);
+        self.sort_active();
+        let hosts = || self.active.iter().map(|(sender, _)| sender.host);
         self.registry.all_seen(hosts(), now_ms);
         self.changed_hosts.extend(hosts());
-        let mut progress = Vec::with_capacity(active.len());
-        for (HostBoot { host, boot }, session) in active {
+        let mut progress = Vec::with_capacity(self.active.len());
+        for (HostBoot { host, boot }, session) in self.active.drain(..) {
             let through = ingest.through(host, boot);
             let acknowledged = ingest.through_of(session, host, boot);
             progress.push(BootProgress { host, boot, session, through, acknowledged });
@@ -316,6 +326,11 @@ impl WritePipeline {
 
     pub(super) fn latency_ms_p99(&self) -> Option<u64> {
         self.latencies.p99_ms()
+    }
+
+    fn sort_active(&mut self) {
+        self.active.sort_unstable();
+        self.active.dedup();
     }
 
     /// Returns whether batches from before the last failure are still unreported. All of them fail, and

@@ -4,6 +4,7 @@
 mod peer;
 
 mod full_store;
+mod helper_threads;
 mod prometheus;
 mod redis;
 mod session;

@@ -33,14 +33,22 @@ fn start(dir: &Path) -> Broker {
 
 /// Times of series `x`, as a query sees them.
 fn times(broker: &Broker) -> Vec<i64> {
+    let (labels, times): (Vec<_>, Vec<_>) = series_of_x(broker).into_iter().unzip();
+    for labels in labels {
+        assert_eq!((labels.value("job"), labels.value("instance")), (Some("node"), Some("a")));
+    }
+    times.concat()
+}
+
+/// Every host's series `x`, with its times.
+pub(crate) fn series_of_x(broker: &Broker) -> Vec<(Labels, Vec<i64>)> {
     let limits = ScanLimits { series_max: 100, samples_max: 100_000 };
     let range = TimeRange { start_ms: 0, end_ms: i64::MAX };
     let matcher = LabelMatcher { name: "__name__".into(), op: MatchOp::Equal, value: "x".into() };
     let mut out = Vec::new();
     for part in broker.store().select(&[matcher], range, &limits).unwrap() {
         let mut visit = |labels: &Labels, times: &[i64], _: &[f64]| {
-            assert_eq!((labels.value("job"), labels.value("instance")), (Some("node"), Some("a")));
-            out.extend_from_slice(times);
+            out.push((labels.clone(), times.to_vec()));
             Ok(())
         };
         broker.store().scan(&part, range, &mut ScanBuffers::new(&limits), &mut visit).unwrap();

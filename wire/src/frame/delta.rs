@@ -38,6 +38,9 @@ pub struct DeltaEncoder {
     bytes: usize,
     /// Where the search for an idle slot goes on.
     next_candidate: usize,
+    /// Its slot `n` is written as `first_slot + n * slot_step`.
+    first_slot: usize,
+    slot_step: usize,
 }
 
 /// Decodes what one [`DeltaEncoder`] wrote, in order.
@@ -75,7 +78,25 @@ impl DeltaEncoder {
     /// Returns an encoder that remembers nothing yet.
     #[must_use]
     pub fn new(limits: DeltaLimits) -> Self {
-        Self { limits, numbers: HashMap::default(), slots: Vec::new(), bytes: 0, next_candidate: 0 }
+        Self {
+            limits,
+            numbers: HashMap::default(),
+            slots: Vec::new(),
+            bytes: 0,
+            next_candidate: 0,
+            first_slot: 0,
+            slot_step: 1,
+        }
+    }
+
+    /// Makes a new encoder the one at `index` among `count` that write to one file, each for its own hosts.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_share(self, index: usize, count: usize) -> Self {
+        assert!(index < count);
+        let DeltaLimits { slots, bytes, deltas } = self.limits;
+        let limits = DeltaLimits { slots: slots / count, bytes: bytes / count, deltas };
+        Self { limits, first_slot: index, slot_step: count, ..self }
     }
 
     /// Appends an item for a sealed frame. After `None` the frame has to be sent as it is: it is no row, or there is
@@ -90,6 +111,7 @@ impl DeltaEncoder {
             self.slot_of(SectionKey { host: header.host, schema: header.schema }, header.wall_ns)?;
         let slot = self.slots.get_mut(number)?;
         slot.wall_ns = header.wall_ns;
+        let number = self.first_slot + number * self.slot_step;
 
         let is_alike = slot.frame.len() == frame.len()
             && FIXED.into_iter().all(|part| slot.frame.get(part.clone()) == frame.get(part));

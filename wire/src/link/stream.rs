@@ -2,7 +2,7 @@
 
 use super::endpoint::QuicLink;
 use super::event::{CODE_RESET, ReceiveProgress, StreamError};
-use super::slot::ConnId;
+use super::slot::{ConnId, ConnectionSlot};
 use crate::message::MessageReader;
 use bytes::Bytes;
 use quinn_proto::{Dir, FinishError, ReadError, ReadableError, StreamId, VarInt, WriteError};
@@ -76,34 +76,9 @@ impl QuicLink {
         reader: &mut MessageReader,
     ) -> Result<ReceiveProgress, StreamError> {
         let slot = self.slot(conn).ok_or(StreamError::Gone)?;
-        let mut from = slot.quic.recv_stream(stream);
-        let mut chunks = match from.read(true) {
-            Ok(chunks) => chunks,
-            // `Readable` may be raised once per datagram, so it can come after the end has been read.
-            Err(ReadableError::ClosedStream) => return Ok(ReceiveProgress::Finished),
-            Err(ReadableError::IllegalOrderedRead) => return Err(StreamError::Closed),
-        };
-
-        // The budget keeps one fast sender from taking the whole turn of the loop.
-        let mut room = RECV_BYTES;
-        let outcome = loop {
-            // Data that is left unread raises no new `Readable`, so the caller is told to come back.
-            if room == 0 {
-                break Ok(ReceiveProgress::More);
-            }
-            match chunks.next(room) {
-                Ok(Some(chunk)) => {
-                    room = room.saturating_sub(chunk.bytes.len());
-                    reader.push(&chunk.bytes);
-                }
-                Ok(None) => break Ok(ReceiveProgress::Finished),
-                Err(ReadError::Blocked) => break Ok(ReceiveProgress::Blocked),
-                Err(ReadError::Reset(_)) => break Err(StreamError::Closed),
-            }
-        };
-
-        // Reading frees flow-control credit, which the peer may be waiting for.
-        if chunks.finalize().should_transmit() {
+        let mut has_credit = false;
+        let outcome = slot.recv(stream, reader, &mut has_credit);
+        if has_credit {
             self.enqueue(conn.index);
         }
         outcome
@@ -153,6 +128,46 @@ impl QuicLink {
             let _ = slot.quic.recv_stream(stream).stop(VarInt::from_u32(CODE_RESET));
             self.enqueue(conn.index);
         }
+    }
+}
+
+impl ConnectionSlot {
+    /// Does the work of [`QuicLink::recv`]. It sets `has_credit` if the connection then has to transmit.
+    pub(super) fn recv(
+        &mut self,
+        stream: StreamId,
+        reader: &mut MessageReader,
+        has_credit: &mut bool,
+    ) -> Result<ReceiveProgress, StreamError> {
+        let mut from = self.quic.recv_stream(stream);
+        let mut chunks = match from.read(true) {
+            Ok(chunks) => chunks,
+            // `Readable` may be raised once per datagram, so it can come after the end has been read.
+            Err(ReadableError::ClosedStream) => return Ok(ReceiveProgress::Finished),
+            Err(ReadableError::IllegalOrderedRead) => return Err(StreamError::Closed),
+        };
+
+        // The budget keeps one fast sender from taking the whole turn of the loop.
+        let mut room = RECV_BYTES;
+        let outcome = loop {
+            // Data that is left unread raises no new `Readable`, so the caller is told to come back.
+            if room == 0 {
+                break Ok(ReceiveProgress::More);
+            }
+            match chunks.next(room) {
+                Ok(Some(chunk)) => {
+                    room = room.saturating_sub(chunk.bytes.len());
+                    reader.push(&chunk.bytes);
+                }
+                Ok(None) => break Ok(ReceiveProgress::Finished),
+                Err(ReadError::Blocked) => break Ok(ReceiveProgress::Blocked),
+                Err(ReadError::Reset(_)) => break Err(StreamError::Closed),
+            }
+        };
+
+        // Reading frees flow-control credit, which the peer may be waiting for.
+        *has_credit |= chunks.finalize().should_transmit();
+        outcome
     }
 }
 

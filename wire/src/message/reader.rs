@@ -122,6 +122,30 @@ impl MessageReader {
         }
     }
 
+    /// Returns the next message if it is complete and a single frame, and otherwise leaves it for [`Self::pull_undecoded`].
+    ///
+    /// # Errors
+    /// As [`Self::pull`].
+    #[doc(hidden)]
+    pub fn pull_frame(&mut self) -> Result<Option<Bytes>, MessageError> {
+        let is_frame = matches!(self.buffer.get(PREFIX_BYTES - 1), Some(&(TAG_FRAME | TAG_DELTA)));
+        if !is_frame || self.has_batched_frames() {
+            return Ok(None);
+        }
+        Ok(self.take_message()?.map(|message| message.body))
+    }
+
+    /// Returns whether it holds no message, nor a part of one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.buffer.is_empty() && !self.has_batched_frames()
+    }
+
+    fn has_batched_frames(&self) -> bool {
+        self.batches.as_ref().is_some_and(|batch| !batch.frames.is_empty())
+    }
+
     /// A delta is returned as the frame that it stands for.
     fn take_message(&mut self) -> Result<Option<TaggedBody>, MessageError> {
         let Some(head) = self.buffer.first_chunk::<PREFIX_BYTES>() else { return Ok(None) };

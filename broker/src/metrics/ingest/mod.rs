@@ -201,7 +201,15 @@ impl Ingest {
     /// # Errors
     /// The frame is damaged, and the session must be closed.
     pub fn open_frame(&mut self, bytes: Bytes) -> Result<SharedFrame, SessionRefusal> {
-        self.count(SharedFrame::open(bytes).map_err(SessionRefusal::from))
+        self.count_opened(SharedFrame::open(bytes))
+    }
+
+    /// Like [`Self::open_frame`], for a frame that another thread may have opened.
+    pub(crate) fn count_opened(
+        &mut self,
+        opened: Result<SharedFrame, frame::FrameError>,
+    ) -> Result<SharedFrame, SessionRefusal> {
+        self.count(opened.map_err(SessionRefusal::from))
     }
 
     /// Opens and [checks](Self::check_frame) a frame, for a caller that does not keep it.

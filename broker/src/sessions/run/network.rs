@@ -267,7 +267,8 @@ impl NetworkLoop {
     fn advance_sessions(&mut self, now: Instant, now_ms: i64) -> TurnUrgency {
         // The sessions are borrowed while they advance, so requests are submitted afterwards.
         let mut requests = Vec::new();
-        self.sessions.advance(now, now_ms, &mut |request| requests.push(request));
+        self.sessions
+            .advance_with(&self.helpers, now, now_ms, &mut |request| requests.push(request));
         let urgency = requests.iter().map(urgency_of).max().unwrap_or(TurnUrgency::Routine);
         for request in requests {
             self.pools.submit(request, &mut self.sessions);

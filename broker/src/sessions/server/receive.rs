@@ -20,6 +20,7 @@ use crate::storage::remote_config::RunningConfig;
 use crate::storage::trust::REVOKED;
 use bytes::Bytes;
 use std::time::Instant;
+use strobe_wire::frame::SharedFrame;
 use strobe_wire::ids::HostId;
 use strobe_wire::link::{Alpn, DistrustReason, LinkEvent, ReceiveProgress};
 use strobe_wire::message::{ControlMessage, Hello, UndecodedMessage, decode};
@@ -139,7 +140,12 @@ impl SessionServer {
         let connection = self.connections.connection(address.conn)?;
         let stream = self.connections.stream(address)?;
         if connection.alpn != Alpn::Peer {
-            return self.agents.on_frame(&mut self.pipeline, stream, bytes, now_ms);
+            return self.agents.on_frame(
+                &mut self.pipeline,
+                stream,
+                SharedFrame::open(bytes),
+                now_ms,
+            );
         }
 
         if matches!(stream.role, StreamRole::PeerFeed { .. }) {

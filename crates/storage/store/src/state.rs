@@ -21,6 +21,7 @@ use crate::segment::step_times::GroupStepTimes;
 use crate::segment::{Segment, SegmentFooter};
 use crate::spare_state::SpareState;
 use crate::wal::CopiedRange;
+use crate::wal::series_records::SeriesNumbering;
 use crate::write::head::SeriesSource;
 use crate::write::name_sizes::MemoryShares;
 use crate::write::rest_directory::RestDirectory;
@@ -77,6 +78,8 @@ pub(crate) struct StoreState {
     pub(crate) removed_ms: AtomicI64,
     /// The end of the last committed WAL record.
     pub(crate) synced: Mutex<JournalPosition>,
+    /// The newest that the writer has begun, for threads that encode batches. It may have ended since.
+    pub(crate) series_numbering: Mutex<Option<SeriesNumbering>>,
     pub(crate) copied: CopiedRange,
     /// Released WAL files that could not be kept. Relaxed: it is only a count.
     pub(crate) unkept_files: AtomicU64,
@@ -157,6 +160,7 @@ impl StoreState {
             redis_history: OnceLock::new(),
             removed_ms: AtomicI64::new(horizon.raw_ms.max(horizon.minutes_ms)),
             synced: Mutex::default(),
+            series_numbering: Mutex::default(),
             copied: CopiedRange::default(),
             unkept_files: AtomicU64::new(0),
             backlog_dir: OnceLock::new(),

@@ -7,18 +7,12 @@ use super::{ErrorQueue, LinkSocket, SendBuffer, SocketProgress, udp_transmit};
 use crate::helper_threads::HelperThreads;
 use crate::link::QuicLink;
 use crate::link::endpoint::{RoutedDatagram, to_outgoing};
-use crate::link::slot::ConnectionSlot;
+use crate::link::lending::LentConnection;
 use quinn_udp::{UdpSockRef, UdpSocketState};
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
 use std::sync::Arc;
 use std::time::Instant;
-
-/// A connection that is missing from the link's slots.
-struct LentConnection {
-    index: u32,
-    slot: Box<ConnectionSlot>,
-}
 
 #[derive(Default)]
 struct ReceivePart {
@@ -97,7 +91,7 @@ impl LinkSocket {
                 }
             }
 
-            for LentConnection { index, slot } in part.connections {
+            for LentConnection { index, slot, .. } in part.connections {
                 if link.slots[index as usize].insert(slot).queued {
                     link.transmit_queue.push_back(index);
                 } else {
@@ -147,16 +141,10 @@ impl LinkSocket {
     }
 }
 
-impl LentConnection {
-    fn take(link: &mut QuicLink, index: u32) -> Option<Self> {
-        Some(Self { index, slot: link.slots.get_mut(index as usize)?.take()? })
-    }
-}
-
 impl ReceivePart {
     fn handle(&mut self) {
         let mut datagrams = self.datagrams.drain(..).peekable();
-        for LentConnection { index, slot } in &mut self.connections {
+        for LentConnection { index, slot, .. } in &mut self.connections {
             while let Some(datagram) = datagrams.next_if(|datagram| datagram.index == *index) {
                 slot.quic.handle_event(datagram.event);
             }

@@ -3,9 +3,11 @@
 //! A handle never becomes invalid. It has the whole name, and two hints that the writer checks before each use. So
 //! nothing has to tell its holder of a seal, a new WAL file or a failed commit.
 //!
-//! The hints are `Relaxed`: only the writer reads or sets them, or a helper that it waits for.
+//! The hints are `Relaxed`: only the writer sets them, or a helper that it waits for. Another thread may read a number,
+//! which names its numbering and never changes within it.
 
 use super::SeriesKey;
+use crate::wal::series_records::EncodedSamples;
 use crate::write::revision::MetricSlot;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64};
@@ -39,6 +41,8 @@ pub struct SampleBatch {
     /// Each with the end of its samples.
     series: Vec<(SeriesHandle, usize)>,
     samples: Vec<(i64, u64)>,
+    /// Set by [`crate::Store::encode_batch`], until the batch is changed or logged.
+    pub(crate) encoded: Option<EncodedSamples>,
 }
 
 /// Times in milliseconds, each with the bits of its value.
@@ -72,7 +76,11 @@ impl SampleBatch {
     /// Returns a batch with room for so many series of one sample.
     #[must_use]
     pub fn with_capacity(count: usize) -> Self {
-        Self { series: Vec::with_capacity(count), samples: Vec::with_capacity(count) }
+        Self {
+            series: Vec::with_capacity(count),
+            samples: Vec::with_capacity(count),
+            encoded: None,
+        }
     }
 
     /// Adds samples of a series, as (ms since the epoch, value).
@@ -85,6 +93,8 @@ impl SampleBatch {
 
     /// Moves all samples of `other` to the end of this batch.
     pub fn append(&mut self, other: &mut Self) {
+        self.encoded = None;
+        other.encoded = None;
         let start = self.samples.len();
         self.series.extend(other.series.drain(..).map(|(series, end)| (series, start + end)));
         self.samples.append(&mut other.samples);
@@ -113,6 +123,7 @@ impl SampleBatch {
         series: SeriesHandle,
         samples: impl IntoIterator<Item = (i64, u64)>,
     ) {
+        self.encoded = None;
         let start = self.samples.len();
         self.samples.extend(samples);
         match self.series.last_mut() {

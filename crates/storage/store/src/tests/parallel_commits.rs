@@ -24,6 +24,7 @@ fn helpers_change_neither_the_samples_nor_the_sealed_bytes() {
                         .series_handle([("__name__", &*metric), ("instance", &*pod)].into_iter());
                     batch.push(handle, [(T0 + i64::from(step) * 1000, value)]);
                 }
+                store.encode_batch(&mut batch);
                 writer.append_batch(batch, Durability::Wal).unwrap();
             }
             if step % 3 == 2 {
@@ -33,9 +34,16 @@ fn helpers_change_neither_the_samples_nor_the_sealed_bytes() {
 
         let samples = dump(&store);
         assert_eq!(samples.iter().map(|(_, it)| it.len()).sum::<usize>(), 150 * (16 + 140));
+
+        // What helpers have encoded is replayed.
+        let sample_count = store.counts().samples;
+        drop((store, writer));
+        let (store, mut writer, _) = place.open();
+        assert!(dump(&store) == samples);
+
         writer.settle(T0 + 700_000).unwrap();
         let sealed = fs::read(&files(&place.0.join("segments"), "seg")[0]).unwrap();
-        (samples, store.counts().samples, sealed)
+        (samples, sample_count, sealed)
     });
     assert!(alone == helped);
 }

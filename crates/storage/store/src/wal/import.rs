@@ -25,6 +25,7 @@ impl StoreWriter {
             }
             Some(WalRecord::Samples(samples)) => {
                 // The body is logged as it is; only the kind byte is made anew.
+                self.log_frames()?;
                 self.log_labels(samples.source)?;
                 let kind = wal::kind_byte(wal::SAMPLES, Durability::WalRedis);
                 self.packer.append(&mut self.journal, kind, bytes.get(1..).unwrap_or_default())?;

@@ -7,6 +7,7 @@ pub(crate) mod backlog;
 mod copied_range;
 pub(crate) mod durability;
 pub(crate) mod follower;
+pub(crate) mod frame_records;
 mod import;
 pub(crate) mod losses;
 pub(crate) mod pack;
@@ -16,10 +17,12 @@ pub(crate) mod report;
 pub(crate) mod series_records;
 
 pub(crate) use copied_range::CopiedRange;
+#[cfg(any(test, fuzzing, feature = "fuzz"))]
+pub(crate) use record::FRAME;
 #[cfg(any(fuzzing, feature = "fuzz"))]
 pub(crate) use record::{DEFINITIONS, NUMBERED_SAMPLES};
 pub(crate) use record::{
-    DELTA, FRAME, LABELS, SAMPLES, SCHEMA, SamplesRecord, WalRecord, decode, encode_labels,
+    DELTA, LABELS, SAMPLES, SCHEMA, SamplesRecord, WalRecord, decode, encode_labels,
     encode_samples, encode_schema, is_copied, kind_byte,
 };
 

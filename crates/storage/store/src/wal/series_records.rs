@@ -16,6 +16,7 @@
 
 #![deny(clippy::indexing_slicing)]
 
+use super::frame_records::AppendRecord;
 use super::record::{DEFINITIONS, NUMBERED_SAMPLES};
 use crate::StoreError;
 use crate::block::codec::{ByteCursor, put_varint};
@@ -34,11 +35,25 @@ use zstd::bulk::Compressor;
 /// The writer's side of a numbering.
 #[derive(Debug)]
 pub(crate) struct LoggedSeries {
-    numbering: u64,
-    /// Handles hold their numbers counted from here. No other numbering in this process reaches into that range.
-    base: u64,
+    numbering: SeriesNumbering,
     count: u64,
     definition_bytes: u64,
+}
+
+/// What any thread needs to encode samples of series that have their numbers already.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct SeriesNumbering {
+    /// What its records name.
+    id: u64,
+    /// Handles hold their numbers counted from here. No other numbering in this process reaches into that range.
+    base: u64,
+}
+
+/// The records of a batch. They are of use only while their numbering lasts.
+#[derive(Debug)]
+pub(crate) struct EncodedSamples {
+    numbering: SeriesNumbering,
+    records: Vec<Vec<u8>>,
 }
 
 /// The reader's side. Begin each file with a new one.
@@ -58,16 +73,26 @@ struct SampleColumns {
     last_ms: i64,
 }
 
-/// Receives the kind and the body of a record.
-type AppendRecord<'a> = dyn FnMut(u8, &[u8]) -> Result<(), StoreError> + 'a;
-
 impl LoggedSeries {
     /// Begins a numbering at this offset of a WAL file.
     pub(crate) fn new(offset: u64) -> Self {
         // Relaxed: it only has to differ.
         static NEXT: AtomicU64 = AtomicU64::new(1);
-        let base = NEXT.fetch_add(1, Ordering::Relaxed) << 32;
-        Self { numbering: base ^ offset, base, count: 0, definition_bytes: 0 }
+        let base = NEXT.fetch_add(1, Ordering::Relaxed) << NUMBER_BITS;
+        Self {
+            numbering: SeriesNumbering { id: base ^ offset, base },
+            count: 0,
+            definition_bytes: 0,
+        }
+    }
+
+    pub(crate) fn numbering(&self) -> SeriesNumbering {
+        self.numbering
+    }
+
+    /// Returns whether the batch has been encoded under this numbering.
+    pub(crate) fn accepts(&self, batch: &SampleBatch) -> bool {
+        batch.encoded.as_ref().is_some_and(|encoded| encoded.numbering == self.numbering)
     }
 
     pub(crate) fn definition_bytes(&self) -> u64 {
@@ -80,30 +105,16 @@ impl LoggedSeries {
         batch: &SampleBatch,
         append: &mut AppendRecord<'_>,
     ) -> Result<(), StoreError> {
-        self.define(batch, append)?;
-
-        let mut columns = SampleColumns::default();
-        for (series, samples) in batch.iter() {
-            let number = self.number_of(series).expect("it has just been defined");
-            for &(time_ms, raw) in samples {
-                if columns.numbers.len() + columns.times.len() + columns.values.len()
-                    >= RECORD_BYTES
-                {
-                    append(NUMBERED_SAMPLES, &std::mem::take(&mut columns).finish(self.numbering))?;
-                }
-                columns.push(number, time_ms, raw);
-            }
-        }
-        append(NUMBERED_SAMPLES, &columns.finish(self.numbering))
-    }
-
-    fn number_of(&self, series: &SeriesHandle) -> Option<u64> {
-        series
-            .0
-            .logged_number
-            .load(Ordering::Relaxed)
-            .checked_sub(self.base)
-            .filter(|it| *it < self.count)
+        let own;
+        let encoded = if self.accepts(batch) {
+            &batch.encoded
+        } else {
+            self.define(batch, append)?;
+            own = self.numbering.encode(batch);
+            &own
+        };
+        let records = &encoded.as_ref().expect("all series have been defined").records;
+        records.iter().try_for_each(|record| append(NUMBERED_SAMPLES, record))
     }
 
     fn define(
@@ -113,14 +124,14 @@ impl LoggedSeries {
     ) -> Result<(), StoreError> {
         let mut rest = batch.iter().map(|(series, _)| series);
         loop {
-            let mut body = self.numbering.to_le_bytes().to_vec();
+            let mut body = self.numbering.id.to_le_bytes().to_vec();
             put_varint(&mut body, self.count);
             let mut before = None;
             while body.len() < RECORD_BYTES
-                && let Some(series) = rest.find(|it| self.number_of(it).is_none())
+                && let Some(series) = rest.find(|series| self.numbering.number_of(series).is_none())
             {
                 put_definition(&mut body, series, before.replace(series));
-                series.0.logged_number.store(self.base + self.count, Ordering::Relaxed);
+                series.0.logged_number.store(self.numbering.base + self.count, Ordering::Relaxed);
                 self.count += 1;
             }
             if before.is_none() {
@@ -131,6 +142,32 @@ impl LoggedSeries {
             self.definition_bytes += record.len() as u64;
             append(DEFINITIONS, &record)?;
         }
+    }
+}
+
+impl SeriesNumbering {
+    /// Returns `None` if a series has no number yet.
+    pub(crate) fn encode(self, batch: &SampleBatch) -> Option<EncodedSamples> {
+        let mut records = Vec::new();
+        let mut columns = SampleColumns::default();
+        for (series, samples) in batch.iter() {
+            let number = self.number_of(series)?;
+            for &(time_ms, raw) in samples {
+                if columns.numbers.len() + columns.times.len() + columns.values.len()
+                    >= RECORD_BYTES
+                {
+                    records.push(std::mem::take(&mut columns).finish(self.id));
+                }
+                columns.push(number, time_ms, raw);
+            }
+        }
+        records.push(columns.finish(self.id));
+        Some(EncodedSamples { numbering: self, records })
+    }
+
+    fn number_of(self, series: &SeriesHandle) -> Option<u64> {
+        let number = series.0.logged_number.load(Ordering::Relaxed).checked_sub(self.base)?;
+        (number < 1 << NUMBER_BITS).then_some(number)
     }
 }
 
@@ -301,6 +338,8 @@ fn decompress(record: &[u8]) -> Result<Vec<u8>, String> {
     zstd::bulk::decompress(record, size.ok_or(MALFORMED)?).map_err(|why| why.to_string())
 }
 
+/// The width of the range that each numbering has.
+const NUMBER_BITS: u32 = 32;
 /// A record is closed at this size before compression.
 const RECORD_BYTES: usize = 256 << 10;
 const MALFORMED: &str = "a record of series is malformed";

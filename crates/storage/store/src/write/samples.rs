@@ -10,6 +10,7 @@ use crate::wal::series_records::LoggedSeries;
 use crate::{Durability, StoreError, StoreWriter, wal};
 use strobe_wire::ids::HostId;
 use strobe_wire::schema::Labels;
+use strobe_wire::sync::lock;
 
 /// Samples of one series that came by remote-write.
 #[derive(Clone, PartialEq, Debug)]
@@ -41,6 +42,13 @@ impl Store {
     #[must_use]
     pub fn is_sealing_behind(&self) -> bool {
         self.shared.head_excess_bytes() > HEAD_EXCESS_BYTES_MAX
+    }
+
+    /// Encodes a batch for the WAL, which otherwise the only writer has to do. Call it when the batch is complete.
+    #[doc(hidden)]
+    pub fn encode_batch(&self, batch: &mut SampleBatch) {
+        let numbering = *lock(&self.shared.series_numbering);
+        batch.encoded = numbering.and_then(|numbering| numbering.encode(batch));
     }
 
     /// Returns a handle for the series with these labels, which must be sorted, valid and include `__name__`.
@@ -168,6 +176,12 @@ impl StoreWriter {
     ) -> Result<(), StoreError> {
         self.check_backlog()?;
 
+        // The active file has the source of every series that has a number in it.
+        let is_numbered = self.logged.series.as_ref().is_some_and(|series| series.accepts(&batch));
+        if is_numbered && !class.is_copied() {
+            return self.append_numbered(batch);
+        }
+
         // Redis gets each record by itself, in the stream of its shard, so those have to carry their names.
         let mut named = Vec::new();
         let mut last_source = None;
@@ -193,15 +207,20 @@ impl StoreWriter {
         self.append_numbered(rest)
     }
 
-    fn append_numbered(&mut self, batch: SampleBatch) -> Result<(), StoreError> {
+    fn append_numbered(&mut self, mut batch: SampleBatch) -> Result<(), StoreError> {
         let Some(last_ms) = batch.last_ms() else { return Ok(()) };
         let offset = self.journal.active_bytes();
-        let series = self.logged.series.get_or_insert_with(|| LoggedSeries::new(offset));
+        let series = self.logged.series.get_or_insert_with(|| {
+            let series = LoggedSeries::new(offset);
+            *lock(&self.shared.series_numbering) = Some(series.numbering());
+            series
+        });
         let logged =
             series.log(&batch, &mut |kind, body| self.packer.append(&mut self.journal, kind, body));
 
         // After a failure, some series have a number but no definition.
         logged.inspect_err(|_| self.logged.series = None)?;
+        batch.encoded = None;
         self.note_time(last_ms);
         self.pending_bytes += batch.bytes();
         self.pending.push(PendingWrite::Batch(batch));
@@ -247,6 +266,8 @@ impl StoreWriter {
         samples: &[(i64, f64)],
         class: Durability,
     ) -> Result<(), StoreError> {
+        self.log_frames()?;
+
         // A long series is split, so that no record exceeds its bound.
         for piece in samples.chunks(SAMPLES_MAX) {
             let samples: Vec<(i64, u64)> =

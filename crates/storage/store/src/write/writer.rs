@@ -9,6 +9,7 @@ use super::head::SeriesSource;
 use crate::compact::schedule::Maintenance;
 use crate::labels::host_labels;
 use crate::state::StoreState;
+use crate::wal::frame_records::FrameRecords;
 use crate::wal::pack::RecordPacker;
 use crate::wal::series_records::LoggedSeries;
 use crate::{Durability, StoreError, wal};
@@ -17,7 +18,6 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use strobe_journal::{Journal, free_bytes};
 use strobe_wire::frame::SharedFrame;
-use strobe_wire::frame::delta::{DeltaEncoder, DeltaLimits};
 use strobe_wire::helper_threads::HelperThreads;
 use strobe_wire::ids::HostId;
 use strobe_wire::schema::{Labels, Schema};
@@ -50,9 +50,7 @@ pub(crate) struct LoggedDefinitions {
     /// With each source, so that a frame needs only this one lookup.
     pub(crate) labels: foldhash::HashMap<u128, Arc<SeriesSource>>,
     pub(crate) series: Option<LoggedSeries>,
-    rows: Option<DeltaEncoder>,
-    /// Kept for its allocation.
-    delta: Vec<u8>,
+    frames: FrameRecords,
 }
 
 impl StoreWriter {
@@ -144,7 +142,7 @@ impl StoreWriter {
             self.pending.push(PendingWrite::HeaderOnly(self.shared.source(host.0), frame.header));
         }
 
-        self.log_frame(bytes, class)?;
+        self.logged.frames.push(host, bytes, class, &self.helpers);
         self.has_pending_copies |= class.is_copied();
         self.pending_bytes += bytes.len();
         Ok(())
@@ -178,6 +176,7 @@ impl StoreWriter {
 
     /// Commits without checking for free space.
     pub(crate) fn commit_now(&mut self) -> Result<(), StoreError> {
+        self.log_frames()?;
         self.packer.flush(&mut self.journal)?;
         self.journal.commit()?;
         if self.pending_bytes > 0 && self.listed_file != self.journal.active() {
@@ -227,20 +226,10 @@ impl StoreWriter {
         Ok(closed)
     }
 
-    /// The replay gets the frame's exact bytes, and reads it with the same checks as ingest.
-    fn log_frame(&mut self, frame: &[u8], class: Durability) -> Result<(), StoreError> {
-        let LoggedDefinitions { rows, delta, .. } = &mut self.logged;
-        delta.clear();
-        // A record that is copied to Redis has to stand alone.
-        if class.is_copied()
-            || rows
-                .get_or_insert_with(|| DeltaEncoder::new(DeltaLimits::FILE))
-                .encode(frame, delta)
-                .is_none()
-        {
-            return self.packer.append(&mut self.journal, wal::kind_byte(wal::FRAME, class), frame);
-        }
-        self.packer.append(&mut self.journal, wal::DELTA, delta).inspect_err(|_| *rows = None)
+    /// Hands the frames so far to the journal. Call it before any other record that changes a host's series.
+    pub(crate) fn log_frames(&mut self) -> Result<(), StoreError> {
+        let mut append = |kind, body: &[u8]| self.packer.append(&mut self.journal, kind, body);
+        self.logged.frames.drain(&self.helpers, &mut append)
     }
 
     fn check_free_space(&self) -> Result<(), StoreError> {
@@ -272,6 +261,8 @@ impl StoreWriter {
         if self.labels.get(&id) == Some(&labels) {
             return Ok(());
         }
+
+        self.log_frames()?;
 
         // The active WAL file may have the old labels, which no longer count as logged.
         self.labels.insert(id, labels.clone());

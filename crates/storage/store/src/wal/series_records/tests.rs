@@ -80,6 +80,25 @@ fn a_known_series_is_not_defined_again() {
     assert_eq!([0, 1].map(|time| records(&mut logged, &series, &[(time, 0)]).len()), [2, 1]);
 }
 
+#[test]
+fn a_sender_encodes_only_series_that_have_numbers_and_only_for_their_numbering() {
+    let place = Place::new("numbered-early");
+    let store = place.open().0;
+    let series = [0, 1].map(|number| handle(&store, number));
+    let mut logged = LoggedSeries::new(0);
+    records(&mut logged, &series[0], &[(T0, 0)]);
+
+    let mut batch = SampleBatch::default();
+    batch.push_raw(series[0].clone(), [(T0 + 1, 1)]);
+    batch.encoded = logged.numbering().encode(&batch);
+    assert!(logged.accepts(&batch));
+    assert!(!LoggedSeries::new(0).accepts(&batch));
+
+    batch.push_raw(series[1].clone(), [(T0 + 1, 1)]);
+    assert!(!logged.accepts(&batch));
+    assert!(logged.numbering().encode(&batch).is_none());
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
 
@@ -99,6 +118,16 @@ proptest! {
             let sample = |number: usize| (now_ms, number as u64 + u64::from(some));
             let mut batch = SampleBatch::default();
             numbers.clone().for_each(|it| batch.push_raw(handles[it].clone(), [sample(it)]));
+
+            // A sender encodes its batch, and the numbering may end before the writer gets it.
+            if more % 3 != 0 {
+                store.encode_batch(&mut batch);
+            }
+            match step {
+                5 => _ = writer.rotate().unwrap(),
+                6 => writer.discard(),
+                _ => {}
+            }
             writer.append_batch(batch, if step == 4 { Durability::WalRedis } else { Durability::Wal }).unwrap();
             if step == 0 {
                 writer.discard();
