@@ -452,7 +452,7 @@ fn garbage_changes_nothing() {
     let mut pair = Pair::new(&server(&ca), &agent(&ca));
     let now = pair.now;
     for length in 0..1500_u32 {
-        let bytes: Vec<u8> = (0..length).map(|_| u8::try_from(pair.random(256)).unwrap()).collect();
+        let bytes: Vec<u8> = (0..length).map(|_| pair.random.byte()).collect();
         let bytes = BytesMut::from(bytes.as_slice());
         pair.server
             .handle(now, IncomingDatagram { from: Pair::client_addr(), to: None, ecn: 0, bytes });

@@ -116,8 +116,8 @@ fn brokers_of_a_cluster_share_a_redis() {
 fn a_frame_that_crosses_the_redirect_is_not_stored() {
     let dirs = ["a", "b", "c"].map(|name| dir(&format!("redirect-{name}")));
     let brokers = dirs.each_ref().map(|dir| start(dir, "local"));
-    let (first, host, wait) = (&brokers[0], HostId(7), Duration::from_secs(30));
-    let identity = enrol(first, &first.enrolment_token(wait).unwrap(), host).unwrap();
+    let (first, host, timeout) = (&brokers[0], HostId(7), Duration::from_secs(30));
+    let identity = enrol(first, &first.enrolment_token(timeout).unwrap(), host).unwrap();
     operate(&dirs[0], "init", "");
     for dir in &dirs[1..] {
         let token = operate(&dirs[0], "token", "lifetime_ms=60000");
@@ -134,7 +134,7 @@ fn a_frame_that_crosses_the_redirect_is_not_stored() {
         let dial = DialMode::With(Alpn::Agent);
         let mut peer = Peer::dial(broker.quic_addr(), Some(identity.clone()), &dial);
         peer.send(encode(&ControlMessage::Hello(hello(host, "a"))));
-        matches!(peer.message(wait), Some(ControlMessage::Welcome { .. })).then_some((at, peer))
+        matches!(peer.message(timeout), Some(ControlMessage::Welcome { .. })).then_some((at, peer))
     });
     let (owner, mut peer) = welcomed.unwrap();
     peer.send(encode(&ControlMessage::Schema(schema())));
@@ -142,7 +142,7 @@ fn a_frame_that_crosses_the_redirect_is_not_stored() {
     peer.acked(1);
 
     operate(&dirs[owner], "drain", &format!("broker={}", owner + 1));
-    while !matches!(peer.message(wait).unwrap(), ControlMessage::Redirect { .. }) {}
+    while !matches!(peer.message(timeout).unwrap(), ControlMessage::Redirect { .. }) {}
     peer.frame(&row(host, 2, wall_ms()));
     while let Some(message) = peer.message(Duration::from_secs(1)) {
         assert!(!matches!(message, ControlMessage::Ack { .. }), "{message:?}");

@@ -9,8 +9,8 @@ use std::net::TcpStream;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use strobe_store::RemoteSeries;
+use strobe_tests::escape;
 use strobe_tests::poll_until;
-use strobe_tests::{escape, pause};
 use strobe_wire::schema::Labels;
 
 /// Speaks to one server as one requester. A path without a leading slash is below `/api/strobe/v1/`.

@@ -5,9 +5,7 @@ use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use strobe_tests::{
-    Folder, Process, binary, escape, http, http_get, pause, query, reserve_address,
-};
+use strobe_tests::{Folder, Process, binary, escape, http, http_get, query, reserve_address};
 
 /// A program that keeps its arguments over a restart. What it prints is shown if the test fails.
 pub(crate) struct Program {

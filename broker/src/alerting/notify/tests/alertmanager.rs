@@ -2,11 +2,10 @@
 
 use super::fixture::{EXTERNAL_URL, NOW_MS, SendFixture, assert_outcome};
 use super::mock_service::MockService;
-use crate::system::clock::{elapsed_ms, monotonic, sleep_until, wall_ms};
+use crate::system::clock::wall_ms;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::process::Command;
-use std::time::Duration;
 use strobe_rules::notification::DeliveryStatus::Delivered;
 use strobe_rules::routing::RoutingConfig;
 use strobe_test_support::{Process, poll_until};

@@ -74,7 +74,7 @@ impl FaultyDisk {
             return CallOutcome::Fail(ErrorKind::Other);
         }
         self.calls_left = self.calls_left.map(|left| left - 1);
-        if self.failure_rate == 0 || !self.random.one_in(self.failure_rate) {
+        if self.failure_rate == 0 || self.random.index(self.failure_rate) != 0 {
             self.apply(call);
             return CallOutcome::Pass;
         }
