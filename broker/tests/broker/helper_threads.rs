@@ -17,8 +17,7 @@ const HOSTS: u128 = 8;
 
 fn start(dir: &TestDir) -> Broker {
     let path = dir.to_str().unwrap();
-    let args =
-        ["--dir", path, "--broker-listen", "127.0.0.1:0", "--set", "broker.ingest_threads=4"];
+    let args = ["--dir", path, "--broker-listen", "127.0.0.1:0", "--ingest-threads", "4"];
     let settings = Settings::from_sources(KEYS, None, &|_| None, &args.map(str::to_owned)).unwrap();
     Broker::start(BrokerConfig::of(&settings, None, false).unwrap()).unwrap()
 }

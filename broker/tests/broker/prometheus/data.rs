@@ -23,7 +23,8 @@ pub(crate) fn series(seed: u64) -> Vec<RemoteSeries> {
             for mode in ["idle", "system", "user"] {
                 let mut total = f64::from(random.below(1000_u32)) * 0.25;
                 push("node_cpu_seconds_total", &[("cpu", cpu), ("mode", mode)], &mut |at| {
-                    total += f64::from(random.below(64_u32)) * 0.25;
+                    // Fine steps avoid equal rates, among which `topk` may choose any.
+                    total += f64::from(random.below(65_536_u32)) / 4096.0;
                     if at == 60 + index * 7 || at == 150 {
                         total = f64::from(random.below(3_u32));
                     }

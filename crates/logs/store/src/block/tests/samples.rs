@@ -45,6 +45,18 @@ impl SampleEntry {
     }
 }
 
+/// SplitMix64, from which the released blocks in `tests/fuzz/seeds/log_block` were made. It must never change.
+struct ReleasedSequence(u64);
+
+impl ReleasedSequence {
+    fn bits(&mut self) -> u64 {
+        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.0 ^ self.0 >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
+        mixed ^ mixed >> 31
+    }
+}
+
 impl SampleRandom {
     pub(super) fn chunks(&mut self) -> Vec<Vec<SampleEntry>> {
         let shapes: Vec<Vec<usize>> = (0..=self.0.index(5))
@@ -153,17 +165,17 @@ impl SampleRandom {
 
 /// Returns entries that use every type of column and every way to store integers.
 pub(super) fn fixture() -> Vec<Vec<SampleEntry>> {
-    let mut random = SeededRandom::new(1);
+    let mut random = ReleasedSequence(1);
     let requests = (0..300_u32).map(|index| {
-        let time_ns = START_NS + i64::from(index) * 1_000_000_000 + i64::from(random.byte()) * 1_000_000;
-        let trace = SeededRandom::new(u64::from(index / 4 - index % 2 * (index / 4).min(1))).bits();
+        let time_ns = START_NS + i64::from(index) * 1_000_000_000 + i64::from(random.bits().to_le_bytes()[0]) * 1_000_000;
+        let trace = ReleasedSequence(u64::from(index / 4 - index % 2 * (index / 4).min(1))).bits();
         let text = format!(
             "{} host-1a2 request {index:05} took {}.{:02} ms, trace {trace:016x} user {} status {} at 01:02:0{},5",
             clock(time_ns),
-            random.bits() >> (40 + random.index(20)),
-            random.index(100),
-            uuid(SeededRandom::new(random.bits() % 5).bits()),
-            [200, 404, 50_000][random.index(3)],
+            random.bits() >> (40 + random.bits() % 20),
+            random.bits() % 100,
+            uuid(ReleasedSequence(random.bits() % 5).bits()),
+            [200, 404, 50_000][usize::try_from(random.bits() % 3).unwrap()],
             index / 100,
         );
         SampleEntry::line(time_ns, text)
