@@ -12,6 +12,7 @@
 //! Without an identity the network loop enrols first, and retries until it succeeds or the broker refuses
 //! the token. On a stop the sampler seals a last event, and the broker gets `DRAIN` to acknowledge it.
 
+mod endpoint;
 mod error;
 #[cfg(feature = "inputs")]
 mod inputs;

@@ -352,10 +352,11 @@ mod tests {
         assert!(through(Weather::CUT, 200).0.is_empty());
         let lost = through(Weather { lost: 300, ..Weather::FINE }, 200).0;
         assert!((100..180).contains(&lost.len()) && lost.is_sorted(), "{lost:?}");
-        let mut twice = through(Weather { twice: 300, ..Weather::FINE }, 200).0;
-        assert!((220..300).contains(&twice.len()), "{twice:?}");
+        // With their copies, more would overflow a socket that is read late.
+        let mut twice = through(Weather { twice: 300, ..Weather::FINE }, 150).0;
+        assert!((165..225).contains(&twice.len()), "{twice:?}");
         twice.dedup();
-        assert_eq!(twice, all);
+        assert_eq!(twice, all[..150]);
         let delay = Duration::from_millis(300);
         let (late, took) = through(Weather { delay, ..Weather::FINE }, 200);
         assert!(late == all && delay <= took, "{took:?}: {late:?}");

@@ -9,6 +9,7 @@
 //! A renewed certificate is used at once and saved. If saving fails, the next start finds the old one,
 //! which is still valid for some time.
 
+use super::endpoint::{bind, link};
 use super::error::{AgentError, io_error};
 use super::question_workers::{FinishedAnswer, QuestionWorkers};
 use super::reload::Reloader;
@@ -33,8 +34,7 @@ use std::time::{Duration, Instant};
 use strobe_wire::back_off::BackOff;
 use strobe_wire::enrol::{EnrolError, EnrolmentClient};
 use strobe_wire::link::{
-    DistrustReason, LinkConfig, LinkError, LinkEvent, LinkSide, LinkSocket, OffloadMode, QuicLink,
-    SocketConfig, SocketProgress,
+    DistrustReason, LinkError, LinkEvent, LinkSocket, QuicLink, SocketProgress,
 };
 use strobe_wire::lookup::AddressTurns;
 #[cfg(feature = "logs")]
@@ -563,26 +563,6 @@ fn uplink_config(broker: &str, hello: &Hello) -> UplinkConfig {
     UplinkConfig { brokers: vec![broker.to_owned()], hello: hello.clone(), seed: low ^ high }
 }
 
-pub(super) fn bind(any: SocketAddr) -> Result<LinkSocket, AgentError> {
-    // An agent receives little but acknowledgements, and reads those of two ticks together. A third buffer
-    // that stays empty shows that nothing else waits, which saves a system call.
-    let socket = LinkSocket::bind(&SocketConfig {
-        bind: any,
-        offload: OffloadMode::Auto,
-        batch: 3,
-        kernel_bytes: 0,
-    })
-    .map_err(io_error("bind a UDP socket"));
-
-    // The small build has no room for the code that reads ICMP errors.
-    #[cfg(not(feature = "small"))]
-    let socket = socket.map(|mut socket| {
-        socket.collect_errors();
-        socket
-    });
-    socket
-}
-
 /// Returns whether enrolling again could restore trust: either the broker rejects this agent's certificate,
 /// or the operator has given a token of another authority than the one trusted so far.
 fn would_enrolling_help(
@@ -599,25 +579,7 @@ fn would_enrolling_help(
     }
 }
 
-pub(super) fn link(
-    socket: &LinkSocket,
-    identity: Option<TlsIdentity>,
-) -> Result<QuicLink, AgentError> {
-    let wall_s = u64::try_from(clock::wall_ns() / 1_000_000_000).unwrap_or(0);
-    Ok(QuicLink::new(&LinkConfig {
-        identity,
-        side: LinkSide::Agent,
-        connections_max: CONNECTIONS_MAX,
-        whole_datagrams: socket.keeps_datagrams_whole(),
-        wall_s,
-        seed: None,
-        accept: None,
-    })?)
-}
-
 pub(super) const SOCKET: mio::Token = mio::Token(0);
 const WRITABLE: Interest = Interest::READABLE.add(Interest::WRITABLE);
-/// The connection in use, plus those that are still closing.
-const CONNECTIONS_MAX: usize = 8;
 const RETRY_MIN: Duration = Duration::from_secs(1);
 const RETRY_MAX: Duration = Duration::from_secs(30);

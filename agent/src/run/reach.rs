@@ -1,6 +1,6 @@
 //! Tests for `doctor` whether the broker can be reached, with a single handshake.
 
-use super::network::{bind, link};
+use super::endpoint::{bind, link};
 use crate::config::AgentConfig;
 use mio::{Events, Interest, Poll, Token};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};

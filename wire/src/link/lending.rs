@@ -40,7 +40,7 @@ impl LentConnection {
         Some(Self { index, slot, has_credit: false })
     }
 
-    /// Like [`QuicLink::recv`].
+    /// Moves a stream's received data into `reader`, as [`QuicLink::recv`] does.
     ///
     /// # Errors
     /// The stream was reset.

@@ -124,7 +124,10 @@ proptest! {
                 store.encode_batch(&mut batch);
             }
             match step {
-                5 => _ = writer.rotate().unwrap(),
+                5 => {
+                    writer.commit(now_ms).unwrap();
+                    writer.rotate().unwrap();
+                }
                 6 => writer.discard(),
                 _ => {}
             }
