@@ -39,6 +39,14 @@ fn rows(host: HostId, seqs: RangeInclusive<u64>, start_ms: i64) -> Vec<u8> {
     seqs.flat_map(message).collect()
 }
 
+/// Returns each host's rows by their numbers. A stale marker, which has the broker's time, is left out.
+fn stored_seqs(broker: &Broker, start_ms: i64) -> Vec<Vec<i64>> {
+    let seqs = |times: Vec<i64>| {
+        times.into_iter().map(|time_ms| time_ms - start_ms).filter(|seq| *seq < 30_000).collect()
+    };
+    series_of_x(broker).into_iter().map(|(_, times)| seqs(times)).collect()
+}
+
 #[test]
 fn ticks_backlogs_and_control_messages_are_stored_once_and_replayed() {
     let dir = TestDir::new("helpers-streams");
@@ -59,15 +67,13 @@ fn ticks_backlogs_and_control_messages_are_stored_once_and_replayed() {
         agents.iter_mut().for_each(|(_, agent)| agent.acked(sent));
     }
 
-    let wanted = 2 * sent * u64::try_from(HOSTS).unwrap();
-    assert_eq!(broker.store().counts().samples, wanted);
+    let wanted = vec![Vec::from_iter(1..=sent.cast_signed()); agents.len()];
+    assert!(stored_seqs(&broker, start_ms) == wanted);
     broker.stop();
     drop(broker);
 
     let broker = start(&dir);
-    let found: Vec<_> = series_of_x(&broker).into_iter().map(|(_, times)| times).collect();
-    let times = Vec::from_iter((1..=sent).map(|seq| start_ms + seq.cast_signed()));
-    assert!(found == vec![times; agents.len()]);
+    assert!(stored_seqs(&broker, start_ms) == wanted);
     broker.stop();
 }
 
@@ -99,5 +105,7 @@ fn a_damaged_frame_ends_only_its_own_connection_and_nothing_after_it_is_stored()
         }
     }
     broker.stop();
-    assert_eq!(broker.store().counts().samples, 2 * (4 * 5 + 4 * 2));
+    let mut stored = stored_seqs(&broker, start_ms);
+    stored.sort();
+    assert_eq!(stored, [vec![vec![1, 2]; 4], vec![vec![1, 2, 3, 4, 5]; 4]].concat());
 }

@@ -100,7 +100,7 @@ impl SessionServer {
             accepted = accepted
                 .and_then(|()| self.agents.on_frame(&mut self.pipeline, stream, frame, now_ms));
         }
-        match accepted.and(is_drained.map_err(|why| why.to_string())) {
+        match accepted.and_then(|()| is_drained.map_err(|why| why.to_string())) {
             Ok(true) => {}
             Ok(false) => self.connections.mark_readable(address),
             Err(why) => self.on_bad_message(address, &why, now),

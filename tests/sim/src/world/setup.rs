@@ -41,7 +41,7 @@ impl<'a> World<'a> {
         let mut rng = random_stream(seed, 1);
         // Start less than a minute before midnight, when blocks and the rollups of minutes and hours fall
         // due.
-        let base_ns = DAY_END_NS - 1_000_000_000 * i64::try_from(rng.below(60)).expect("small");
+        let base_ns = DAY_END_NS - 1_000_000_000 * rng.below(60_i64);
         let mut network = SimNetwork::new(seed);
         network.loss_percent = [0, 0, 2, 10, 25][rng.index(5)];
 
