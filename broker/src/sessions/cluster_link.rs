@@ -146,7 +146,16 @@ impl ClusterLink {
             CertificateSubject { role: CertificateRole::Broker, host: HostId(id.into()) };
         let stream = if subject == Some(expected) { link.open(conn) } else { None };
         let Some(stream) = stream else {
-            log::warn!("a different broker answers at the address of broker {id}");
+            match subject.map(|subject| subject.host) {
+                // The connection has ended as soon as it was made.
+                _ if subject == Some(expected) => {}
+                Some(HostId(0)) => {
+                    log::warn!(
+                        "the broker at the address of broker {id} is starting, or is in no cluster"
+                    );
+                }
+                _ => log::warn!("a different broker answers at the address of broker {id}"),
+            }
             link.close(now, conn, "expected another broker");
             self.on_closed(conn, now);
             return true;
