@@ -195,6 +195,49 @@ fn the_rollups_of_a_released_broker_give_the_corrected_answers() {
 }
 
 #[test]
+fn a_released_broker_keeps_its_site_checks_and_log_filters() {
+    let folder = unpack("3ed977c7");
+    let read = |name| std::fs::read_to_string(folder.path().join(name)).unwrap().trim().to_owned();
+    let [config, checks, saved_s] = ["strobe.toml", "checks", "saved"].map(read);
+
+    let offset = format!("{:+}", saved_s.parse::<i64>().unwrap() + 60 - now_ms() / 1000);
+    let library = faketime_library();
+    let env = [
+        ("LD_PRELOAD", library.as_str()),
+        ("FAKETIME", &offset),
+        ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
+        ("STROBE_SIGN_IN", "auto"),
+    ];
+    let setup = StrobeSetup { config: &config, env: &env, ..StrobeSetup::default() };
+    let strobe = TestStrobe::start_in(folder, &setup);
+
+    let has_run = |check: &Value| check["state"] == "failing";
+    let found = strobe.http.wait_for("checks", |list| has_run(&list[0]) && has_run(&list[1]));
+    assert_contains(&found, &serde_json::from_str(&checks).unwrap(), "checks");
+
+    let count = |filter: &str| {
+        let query = format!(r#"sum(count_over_time({{service_name="shop"}} {filter} [1d]))"#);
+        let answer = strobe.http.json(&format!("/loki/api/v1/query?query={}", escape(&query)));
+        assert!(answer["warnings"][0].is_null(), "{answer}");
+        answer["data"].clone()
+    };
+    for (filter, wanted) in [
+        ("", "40000"),
+        (r#"|= "Zahlungsausfall""#, "1"),
+        (r#"|~ "(?i)zahlungsAUSFALL""#, "1"),
+        (r#"|= "4bf92f3577b34da6a3ce929d0e0e4736""#, "1"),
+        (r#"|= "10.20.1.15""#, "1"),
+        (r#"|= "order=31234 ""#, "1"),
+        ("| logfmt | status=503", "40"),
+        ("| logfmt | order > 39990", "10"),
+    ] {
+        assert_eq!(count(filter)["result"][0]["value"][1], wanted, "{filter}");
+    }
+    let lines_read = &count(r#"|= "absent""#)["stats"]["summary"]["totalLinesProcessed"];
+    assert_eq!(lines_read, 0, "the released filters rule the block out");
+}
+
+#[test]
 fn a_wrong_clock_at_the_first_start_after_an_upgrade_expires_nothing() {
     let folder = Folder::new("upgrade-clock");
     let mut server = Server::start(&folder, &[]);
@@ -292,4 +335,4 @@ pub(crate) fn faketime_library() -> String {
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures");
 const SAVED_S: i64 = 1_798_138_850;
 /// These depend on the time of the request, or on the port.
-const VOLATILE_FIELDS: [&str; 3] = ["now_ms", "generator_url", "stats"];
+const VOLATILE_FIELDS: [&str; 4] = ["now_ms", "generator_url", "stats", "duration_s"];
