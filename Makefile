@@ -56,16 +56,9 @@ check: lint
 SHIPPED_AGENT = scripts/agent-build && cd "$${CARGO_TARGET_DIR:-target}" && install agent/strobe-agent release/
 
 # Before a release: all tests with every seed, the drills, the builds that users make, the public API, and the agents' sizes.
+# ARGS selects steps: see `scripts/release-check --help`.
 release-check: setup-test web
-	STROBE_ALL_SEEDS=1 NEXTEST_PROFILE=release-check scripts/test
-	scripts/test --doc
-	$(MAKE) drills
-	$(MAKE) test-hardware
-	$(MAKE) test-kubernetes
-	scripts/compat
-	scripts/agent-small
-	@rustup target list --installed | grep -q -- -linux-musl || \
-		{ echo "release-check: the agents' size limits were not checked, for lack of Rust's musl target" >&2; exit 1; }
+	scripts/release-check $(ARGS)
 
 # One optimized program for profiling, in target/tune.
 PROGRAM = strobe
