@@ -352,7 +352,8 @@ fn sampled_windows(level: RollupLevel, loaded: &OpenSegment, entry: &FooterEntry
     let data = BlockData::File(&loaded.file, entry.offset, entry.length);
     let read = Block::open(data).and_then(|block| {
         block.each_time(&mut |time| {
-            windows.insert(level.window_start(time));
+            // The entry ends before a stray marker.
+            windows.insert(level.window_start(time.min(entry.last_ms)));
         })
     });
     if let Err(why) = read {

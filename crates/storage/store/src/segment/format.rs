@@ -1,6 +1,7 @@
 //! A segment's chunks and footer, and how they are found in a damaged file. [`super`] shows the layout.
 
 use super::schema_codec::take_schema;
+use super::stray_markers::hide_stray_markers;
 use crate::StoreError;
 use crate::block::{Block, BlockData};
 use crate::encryption::pages::PagedFile;
@@ -58,14 +59,18 @@ pub(super) fn read_footer(
     bytes: u64,
     damage: &mut Vec<String>,
 ) -> Result<SegmentFooter, StoreError> {
-    if let Some(footer) = try_footer(file, bytes) {
-        return Ok(footer);
-    }
-    damage.push(format!(
-        "{}: the footer is damaged; scanned the file for blocks instead",
-        path.display()
-    ));
-    scan_chunks(file, path, bytes, damage)
+    let mut footer = match try_footer(file, bytes) {
+        Some(footer) => footer,
+        None => {
+            damage.push(format!(
+                "{}: the footer is damaged; scanned the file for blocks instead",
+                path.display()
+            ));
+            scan_chunks(file, path, bytes, damage)?
+        }
+    };
+    hide_stray_markers(file, &mut footer);
+    Ok(footer)
 }
 
 pub(super) fn try_footer(file: &PagedFile, bytes: u64) -> Option<SegmentFooter> {

@@ -28,6 +28,7 @@ pub(crate) mod schema_catalog;
 pub(crate) mod schema_codec;
 pub(crate) mod step_times;
 pub(crate) mod stored_block;
+pub(crate) mod stray_markers;
 mod writer;
 
 pub(crate) use format::{FooterEntry, RESTORED_CUT_MS, SegmentFooter, serialize};

@@ -8,6 +8,7 @@ use super::format::{
 use super::reader::Segment;
 use super::sample_times::SampleTimes;
 use super::schema_codec::put_schema;
+use super::stray_markers::has_stray_marker;
 use crate::StoreError;
 use crate::block::encode::{LEVEL_LISTS, LEVEL_SEALED};
 use crate::block::{Block, BlockData};
@@ -135,6 +136,10 @@ impl SegmentWriter {
             return Err(io_error("sync", dir)(error));
         }
 
+        // A rewrite copies such a marker with its block.
+        if self.footer.entries.iter().any(has_stray_marker) {
+            return Ok(Segment::open(&self.path, &mut Vec::new())?.segment);
+        }
         let bytes = self.offset + TRAILER_BYTES as u64;
         Ok(Segment::new(self.path, bytes, &self.footer))
     }

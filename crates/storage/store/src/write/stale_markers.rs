@@ -116,8 +116,9 @@ impl StaleMarking<'_> {
         }
 
         let current_boot = self.state.boot;
-        let namesakes =
-            self.state.sections.values().filter(|it| it.schema.section() == schema.section);
+        // A section without rows, as this one is at first, has no start.
+        let begun = self.state.sections.values().filter(|it| !it.span.is_empty());
+        let namesakes = begun.filter(|it| it.schema.section() == schema.section);
         let successor_ms = namesakes.map(|it| it.span.start_ms).filter(|ms| time_ms < *ms).min();
         let section = self.state.section(id, schema);
         if section.phase != SectionPhase::Current {
@@ -295,6 +296,7 @@ const LOOKBACK_MS: u64 = 300_000;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::segment::stray_markers::STRAY_MARKER_MS;
     use crate::tests::{HOST, Place, T0, expected, row_of, schema, write};
     use crate::{HostSample, ScanBuffers, ScanLimits, Store, StoreWriter, TimeRange};
     use strobe_wire::schema::Labels;
@@ -449,6 +451,48 @@ mod tests {
             assert_eq!(samples(&store, metric).first(), Some(&(end_ms, STALE)), "{metric}");
         }
         assert_eq!(samples(&store, "live"), [], "it has no marker");
+    }
+
+    /// A device came and went during an outage, so the live rows have the schema from before it.
+    #[test]
+    fn a_spooled_schema_within_the_current_one_gets_no_marker_in_the_future() {
+        let place = Place::new("spooled-within");
+        let (store, mut writer, _) = place.open();
+        write(&mut writer, HOST, 0..3);
+        write(&mut writer, HOST, 60..63);
+        write_other(&mut writer, 1, 10, Some(7));
+
+        let source = writer.shared.source(HOST.0);
+        let ends_ms = Vec::from_iter(source.read().sections.values().map(|it| it.span.end_ms - T0));
+        assert_eq!(ends_ms.iter().max(), Some(&62_000), "{ends_ms:?}");
+        writer.complete(T0 + 70_000).unwrap();
+        let times = samples(&store, "node_0").into_iter().map(|(time_ms, _)| time_ms);
+        assert_eq!(Vec::from_iter(times), [9_999, 60_000, 61_000, 62_000]);
+    }
+
+    #[test]
+    fn the_stray_markers_of_a_release_hold_up_neither_a_handover_nor_expiry() {
+        for is_alone_in_block in [false, true] {
+            let place = Place::new("stray-marker");
+            let (store, mut writer, _) = place.open();
+            write(&mut writer, HOST, 0..5);
+            if is_alone_in_block {
+                writer.complete(T0 + 10_000).unwrap();
+            }
+            for section in writer.shared.source(HOST.0).write().sections.values_mut() {
+                add_marker(section, STRAY_MARKER_MS, 0);
+            }
+            writer.complete(T0 + 10_000).unwrap();
+            drop((store, writer));
+
+            let (store, mut writer, _) = place.open();
+            writer.complete(T0 + 10_000).unwrap();
+            let segments = writer.shared.segments();
+            let raw = segments.iter().filter(|segment| segment.step_ms == 0);
+            assert_eq!(raw.map(|segment| segment.last_ms).max(), Some(T0 + 4_000));
+            let times = samples(&store, "node_0").into_iter().map(|(time_ms, _)| time_ms);
+            assert_eq!(Vec::from_iter(times.take(2)), [3_000, 4_000]);
+        }
     }
 
     #[test]
