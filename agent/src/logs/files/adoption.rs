@@ -213,8 +213,8 @@ impl TailState {
     ) -> io::Result<()> {
         let mut content = self.open_member(member)?;
         let end = content.written_end(0, member.stat.stamp.size)?;
-        generation.fingerprint =
-            Fingerprint::take(&mut content, end)?.ok_or(ErrorKind::NotFound)?;
+        generation.fingerprint = Fingerprint::take_first(&mut content, end, member.stat.stamp)?
+            .ok_or(ErrorKind::NotFound)?;
         generation.end = if content.is_compressed { UNKNOWN_END } else { end };
         generation.run.is_verified = true;
 

@@ -10,6 +10,7 @@
 #![deny(clippy::indexing_slicing)]
 
 use super::content::LogContent;
+use super::file_system::FileStamp;
 use std::io;
 use strobe_wire::logs::varint;
 
@@ -33,12 +34,30 @@ pub(super) enum ContentMatch {
 }
 
 impl Fingerprint {
-    /// Returns the fingerprint of the first `end` bytes, or `None` if there are fewer.
+    /// Returns the fingerprint of the first `end` bytes, or `None` if there are fewer, or they changed meanwhile.
     pub(super) fn take(content: &mut LogContent, end: u64) -> io::Result<Option<Self>> {
         let head = content.read(0, length_up_to(end, HEAD_BYTES))?;
         let tail = read_tail(content, end)?;
-        let is_whole = head.len() == length_up_to(end, HEAD_BYTES);
+
+        // A file that is truncated and written again between the two reads would give a fingerprint that matches nothing.
+        let is_whole = head.len() == length_up_to(end, HEAD_BYTES)
+            && (content.is_compressed || content.read(0, head.len())? == head);
         Ok(tail.filter(|_| is_whole).map(|tail| Self { end, tail, heads: head_checksums(&head) }))
+    }
+
+    /// As [`Self::take`], for a file that had no content before, and had this stamp a moment ago.
+    pub(super) fn take_first(
+        content: &mut LogContent,
+        end: u64,
+        stamp: FileStamp,
+    ) -> io::Result<Option<Self>> {
+        let taken = Self::take(content, end)?;
+
+        // New content with an older stamp of the same size would look as if it had been written twice.
+        // A preallocated file, which ends before its size, may be written all the time without growing.
+        let current = content.file.stat()?.stamp;
+        let is_replaced = current != stamp && current.size == stamp.size && end == stamp.size;
+        Ok(taken.filter(|_| !is_replaced))
     }
 
     pub(super) fn compare(&self, content: &mut LogContent) -> io::Result<ContentMatch> {

@@ -112,8 +112,11 @@ impl TailState {
         let end = content.written_end(known.end, stamp.size)?;
 
         // The old fingerprint is checked last. If it holds, the new one is not of a later generation.
-        let fingerprint =
-            if end > known.end { Fingerprint::take(content, end)? } else { Some(known) };
+        let fingerprint = match known.end {
+            known_end if end <= known_end => Some(known),
+            0 => Fingerprint::take_first(content, end, stamp)?,
+            _ => Fingerprint::take(content, end)?,
+        };
         if known.compare(content)? != ContentMatch::Same || self.detect_rewrite(key, &stat)? {
             return Ok(false);
         }

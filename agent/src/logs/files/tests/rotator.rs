@@ -28,6 +28,52 @@ fn a_copy_that_was_listed_half_written_splits_no_line() {
     run(4480);
 }
 
+/// The new lines fill the same bytes as the old ones, so no size shows the rotation.
+#[test]
+fn a_file_that_is_truncated_and_refilled_at_any_call_is_read_once() {
+    thread_local! {
+        static ROTATION: RefCell<Option<(usize, Rotator)>> = const { RefCell::new(None) };
+    }
+    fn rotate_when_due() {
+        ROTATION.with_borrow_mut(|rotation| match rotation {
+            Some((0, rotator)) => while rotator.take_turn() {},
+            Some((calls_left, _)) => *calls_left -= 1,
+            None => {}
+        });
+    }
+    crate::logs::files::file_system::BEFORE_CALL.set(rotate_when_due);
+
+    for (count, was_empty) in [(7, false), (7, true), (400, false), (400, true)] {
+        for calls in 0..40 {
+            println!("{count} lines, after {calls} calls; seen empty first: {was_empty}");
+            let mut rig = Rig::in_dir(TestDir::in_memory("files"), "app.log");
+            if was_empty {
+                rig.write("app.log", 0..0);
+            }
+            rig.start();
+            let (old, new) = (1000..1000 + count, 1000 + count..1000 + 2 * count);
+            rig.write("app.log", old.clone());
+
+            let steps = VecDeque::from([
+                RotatorStep::Copy("app.log".into(), "app.log.1".into(), 2),
+                RotatorStep::Truncate,
+                RotatorStep::Write(new.clone()),
+            ]);
+            let random = SeededRandom::new(0);
+            let rotator = Rotator { dir: rig.path(""), steps, random, calls_per_turn: 1 };
+            ROTATION.set(Some((calls, rotator)));
+            rig.run_for(70_000);
+
+            // It is due now at the latest.
+            let (_, mut rotator) = ROTATION.take().unwrap();
+            while rotator.take_turn() {}
+            rig.run_for(70_000);
+            rig.stored.sort_by(|left, right| left.text.cmp(&right.text));
+            assert_same(&rig.text(), &lines(old.start..new.end));
+        }
+    }
+}
+
 fn before_system_call() {
     ROTATOR.with_borrow_mut(|rotator| {
         if let Some(rotator) = rotator
