@@ -234,7 +234,8 @@ impl DeltaTotals {
             Some(known) if known.recent.contains(&point.id) => known,
             Some(known)
                 if known.map_changes == earlier.map_changes
-                    && earlier.last_stored_ms(point) <= Some(known.total.at_ms) =>
+                    && earlier.last_stored_ms(point) <= Some(known.total.at_ms)
+                    && !earlier.may_hide_samples(point, known.total.at_ms) =>
             {
                 known
             }
@@ -433,6 +434,11 @@ mod tests {
         send_after(totals, [10, 20], 24.0, moved(), &[]);
         assert_eq!(send_after(totals, [30, 40], 1.0, moved(), &[21, 30]), "31=0 40=1");
         assert_eq!(send_after(totals, [50, 60], 1.0, moved(), &[]), "60=2");
+
+        // The broker that has added the point in between cannot be asked.
+        let mut unseen = moved();
+        unseen.reach = LookupReach::Partial;
+        assert_eq!(send_after(totals, [70, 80], 1.0, unseen, &[]), "81=0 82=1");
     }
 
     #[test]

@@ -94,6 +94,13 @@ impl EarlierTotals {
         self.times.get(&point.key())?.range(start_ms..=end_ms).next_back().copied()
     }
 
+    /// Returns whether a broker that could not be asked may have added points between `after_ms` and this one.
+    pub(super) fn may_hide_samples(&self, point: &DeltaPoint<'_>, after_ms: i64) -> bool {
+        self.reach != LookupReach::Whole
+            && after_ms < point.id.start_ms
+            && self.times.contains_key(&point.key())
+    }
+
     /// Returns the last time near this point at which another total has a sample, or may have one.
     pub(super) fn last_ms(&self, point: &DeltaPoint<'_>) -> Option<i64> {
         // An owner that cannot be asked may have stored this very point, and later ones until it lost its shards.

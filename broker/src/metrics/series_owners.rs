@@ -21,7 +21,7 @@ use crate::system::threads::lock;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use strobe_formats::remote_write::{WriteBodyError, compress, visit_raw_series};
 use strobe_promql::LabelScope;
@@ -39,6 +39,8 @@ pub(crate) struct SeriesOwners {
     peers: PeerClient,
     /// `None` while no other broker owns a shard.
     map: Mutex<Option<Arc<ShardMap>>>,
+    /// A broker that has started gets a map without owners until a quorum has confirmed its state.
+    awaits_owners: AtomicBool,
     /// Parts that were stored here in their owner's place. Relaxed: it guards no other data.
     pub(crate) kept_parts: AtomicU64,
     /// Counts the maps since another broker first owned a shard. Relaxed likewise.
@@ -74,6 +76,7 @@ impl SeriesOwners {
         Self {
             peers,
             map: Mutex::default(),
+            awaits_owners: AtomicBool::new(false),
             kept_parts: AtomicU64::new(0),
             map_changes: AtomicU64::new(0),
             changed_ms: AtomicI64::new(wall_ms()),
@@ -87,6 +90,15 @@ impl SeriesOwners {
             self.changed_ms.store(wall_ms(), Ordering::Relaxed);
             self.map_changes.fetch_add(1, Ordering::Relaxed);
         }
+
+        // Stored last, so that whoever finds it cleared also finds the owners.
+        let has_others = map.addresses.iter().any(|(id, _)| *id != map.me);
+        self.awaits_owners.store(has_others && map.owned().next().is_none(), Ordering::Release);
+    }
+
+    /// Returns whether any series may be another broker's, although none is known to be.
+    pub(super) fn are_unknown(&self) -> bool {
+        self.peers.awaits_members() || self.awaits_owners.load(Ordering::Acquire)
     }
 
     pub(super) fn peers(&self) -> &PeerClient {

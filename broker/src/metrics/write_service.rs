@@ -137,7 +137,7 @@ impl WriteService {
         }
 
         // A second total, among the samples of the owner's, would count as an increase by all of that.
-        if self.owners.peers().awaits_members() {
+        if self.owners.are_unknown() {
             return written(Err(
                 "this broker does not know its cluster yet; retry later".to_owned()
             ));

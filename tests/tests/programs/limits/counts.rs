@@ -14,15 +14,19 @@ use strobe_tests::ledger::post_remote_write;
 use strobe_tests::{Folder, http_get, pause, wait};
 use strobe_wire::schema::Labels;
 
-/// Sends one delta for each of nine services, so that every broker owns some.
-fn send_deltas(address: &str, [start_ms, end_ms]: [i64; 2], value: u64) {
+/// Returns one delta for each of nine services, so that every broker owns some.
+fn deltas([start_ms, end_ms]: [i64; 2], value: u64) -> serde_json::Value {
     let resources = (0..9).map(|service| {
         let point = json!({"startTimeUnixNano": format!("{start_ms}000000"), "timeUnixNano": format!("{end_ms}000000"), "asInt": value.to_string()});
         let sum = json!({"aggregationTemporality": 1, "isMonotonic": true, "dataPoints": [point]});
         let name = json!({"key": "service.name", "value": {"stringValue": format!("s{service}")}});
         json!({"resource": {"attributes": [name]}, "scopeMetrics": [{"metrics": [{"name": "jobs", "sum": sum}]}]})
     });
-    let body = json!({"resourceMetrics": Vec::from_iter(resources)});
+    json!({"resourceMetrics": Vec::from_iter(resources)})
+}
+
+fn send_deltas(address: &str, span_ms: [i64; 2], value: u64) {
+    let body = deltas(span_ms, value);
     wait("the deltas are stored", PATIENCE_S, || {
         HttpClient::new(address).post_json("/v1/metrics", &body).status == 200
     });
@@ -87,6 +91,26 @@ fn deltas_count_once_through_quick_restarts() {
     let found = increases(&site.http[1]);
     let is_right = |total: &f64| (1_000_009.0..=1_000_012.0).contains(total);
     assert!(found.len() == 9 && found.iter().all(is_right), "{found:?}");
+}
+
+/// It knew the members, but not yet who owns what, and began totals of the others' series.
+#[test]
+fn a_broker_takes_no_deltas_until_it_knows_their_owners() {
+    let mut site = CopySite::start("unconfirmed-deltas", ["copies=1"; 3]);
+    site.cluster.wait_until_balanced(PATIENCE_S);
+    (0..3).for_each(|at| site.cluster.kill(at));
+    site.cluster.restart(0);
+
+    let span_ms = [now_ms() - 1_000, now_ms()];
+    for _ in 0..10 {
+        let answer = HttpClient::new(&site.http[0]).post_json("/v1/metrics", &deltas(span_ms, 1));
+        assert_eq!(answer.status, 503);
+        pause(200);
+    }
+    (1..3).for_each(|at| site.cluster.restart(at));
+    send_deltas(&site.http[0], span_ms, 1);
+    wait("the warnings end", PATIENCE_S, || site.cluster.query(1, "jobs_total").1.is_empty());
+    assert_eq!(increases(&site.http[1]), [1.0; 9]);
 }
 
 /// 36 lines were found for 30, without a warning.
