@@ -63,7 +63,7 @@ export class PublicApi {
       if (shadowed.includes(name) && this.exports.has(key)) continue;
       // Old names are hidden, but they are deprecated too, and still promised.
       const isDocumented = ![...chain, item].some(isHidden);
-      const isPromised = isDocumented || [...chain, item].some((step) => step.deprecation);
+      const isPromised = isDocumented || isOldName([...chain, item]);
       this.exports.set(key, { item, isDocumented, isPromised });
       if (item.inner.module) this.#addModule(item, [...path, name], use ? chain : [...via, module], []);
     }
@@ -99,6 +99,13 @@ export function exhaustiveParts(item) {
 /** @param {Item} item @returns {boolean} */
 export function isHidden(item) {
   return item.attrs.some((/** @type {any} */ attribute) => attribute.other === "#[doc(hidden)]");
+}
+
+/** A deprecated module that re-exports a whole crate does not promise that crate's hidden modules.
+ * @param {Item[]} steps The modules and re-exports that lead to an item, and the item. @returns {boolean} */
+function isOldName(steps) {
+  const deprecatedAt = steps.findLastIndex((step) => step.deprecation);
+  return deprecatedAt >= 0 && !steps.slice(deprecatedAt + 1).some((step) => step.inner.module && isHidden(step));
 }
 
 /** @param {Item} item @returns {Item[]} */
