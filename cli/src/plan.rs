@@ -289,7 +289,7 @@ const HEAD_BYTES_PER_HOST: f64 = 9_600.0;
 const WIRE_BYTES_PER_SAMPLE: f64 = 1.8;
 const WRITTEN_BYTES_PER_SAMPLE: f64 = 4.0;
 /// From `perf/results/bytes`: a real host's samples. It is rounded up, since it varies with the host's work.
-const STORED_BYTES_PER_SAMPLE: f64 = 0.48;
+const STORED_BYTES_PER_SAMPLE: f64 = 0.47;
 /// From a host with the default collectors: 151 of 690 series came each second, and the others every 5 s to a
 /// minute, with 52 samples a second in all. Their blocks are short, and compress less.
 const SLOW_INTERVAL_S: f64 = 10.0;
@@ -310,9 +310,9 @@ const PACKET_FACTOR: f64 = 1.2;
 const WAL_SECONDS: f64 = 720.0;
 
 /// From `perf/results/logs`: real logs of applications and daemons.
-const LOG_CPU_S_PER_BYTE: f64 = 1.5e-8;
-const STORED_BYTES_PER_LOG_BYTE: f64 = 0.023;
-const LOG_MEMORY_BYTES: f64 = 240e6;
+const LOG_CPU_S_PER_BYTE: f64 = 3.9e-8;
+const STORED_BYTES_PER_LOG_BYTE: f64 = 0.026;
+const LOG_MEMORY_BYTES: f64 = 200e6;
 /// Expired lines stay on the disk for up to a tenth of their retention.
 const LOG_EXPIRY_FACTOR: f64 = 1.1;
 /// The WAL of three heads of 16 MiB, and the segments that wait for compaction.
