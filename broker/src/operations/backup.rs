@@ -312,6 +312,9 @@ pub fn check(from: &Path) -> Result<BackupManifest, BackupError> {
     for item in &manifest.files {
         match checksum(&from.join(&item.path)) {
             Ok(found) if found == FileChecksum { bytes: item.bytes, crc32c: item.crc32c } => {}
+            Ok(FileChecksum { bytes, .. }) if bytes == item.bytes => {
+                damage.push(format!("{} has changed (its checksum differs)", item.path));
+            }
             Ok(FileChecksum { bytes, .. }) => {
                 let BackupFile { path, bytes: wanted, .. } = item;
                 damage.push(format!("{path} has changed ({bytes} bytes, expected {wanted})"));

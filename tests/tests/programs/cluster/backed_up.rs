@@ -116,7 +116,7 @@ fn assert_damage_is_told(to: &str, other: &Path) {
         bytes[middle] ^= 1;
         std::fs::write(&path, bytes).expect("writable");
         let what = path.strip_prefix(to).expect("below").display();
-        let named = format!("{what} has changed ({0} bytes, expected {0})", whole.len());
+        let named = format!("{what} has changed (its checksum differs)");
         let why = run("strobe", &["backup", "check", to]);
         assert!(!why.0 && why.2.contains(&named), "{named:?} is told: {why:?}");
         let why = run("strobe", &["restore", to, "--dir", other.to_str().expect("text")]);
