@@ -140,9 +140,7 @@ pub(crate) fn restore(args: &RestoreArgs) -> Result<String, String> {
     };
     let alerts = match replace {
         true => "",
-        false => {
-            " If it has an alertmanager.yml, notifications are paused until you run `strobe alerts resume`."
-        }
+        false => " If it sent notifications, they are paused until you run `strobe alerts resume`.",
     };
     let gaps = backup::describe_gaps(dir).map(|text| text + " ").unwrap_or_default();
     Ok(format!(

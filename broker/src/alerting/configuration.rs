@@ -115,10 +115,16 @@ impl AlertDocuments {
 
     /// Returns the routing by which notifications are sent.
     pub(crate) fn sending_config(&self) -> Arc<RoutingConfig> {
-        match self.settings.send && !self.is_restored {
-            true => self.routing_config(),
-            false => Arc::clone(&self.no_routing),
+        match self.why_not_sending() {
+            None => self.routing_config(),
+            Some(_) => Arc::clone(&self.no_routing),
         }
+    }
+
+    /// Returns a sentence if sending is off, whatever the routing says.
+    pub(crate) fn why_not_sending(&self) -> Option<&'static str> {
+        // The setting comes first, because resuming would not help while it is false.
+        (!self.settings.send).then_some(SENDING_OFF).or(self.is_restored.then_some(RESTORED))
     }
 
     pub(crate) fn has_alertmanagers(&self) -> bool {
@@ -129,7 +135,7 @@ impl AlertDocuments {
     pub(crate) fn forwarding(&self) -> Option<&Arc<PrometheusConfig>> {
         let is_replaced = self.routing.as_ref().is_some_and(|routing| routing.has_file());
         self.prometheus.as_ref().filter(|config| {
-            config.has_alertmanagers() && self.settings.send && !self.is_restored && !is_replaced
+            config.has_alertmanagers() && self.why_not_sending().is_none() && !is_replaced
         })
     }
 
@@ -188,6 +194,11 @@ impl RuleDocument {
 
 /// The author of the rule files that come from Kubernetes. No account can have this name.
 pub(super) const OBJECT_AUTHOR: &str = "a PrometheusRule object";
+
+pub(super) const RESTORED: &str = "no notifications are sent, because this state was restored from a backup: run \
+     `strobe alerts resume` if it replaces the original";
+pub(super) const SENDING_OFF: &str =
+    "no notifications are sent, because broker.alerts.send is false";
 
 // The routing holds secrets.
 impl std::fmt::Debug for AlertDocuments {

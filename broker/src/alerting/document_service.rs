@@ -2,7 +2,7 @@
 
 pub(crate) use crate::alerting::configuration::{AlertDocuments, DocumentSource, RuleDocument};
 
-use super::configuration::OBJECT_AUTHOR;
+use super::configuration::{OBJECT_AUTHOR, RESTORED, SENDING_OFF};
 use super::peer_service::AlertPeerService;
 use super::settings::{AlertSettings, EXTERNAL_URL_KEY};
 use crate::alerting::documents::{DocumentStamp, DocumentTable, ReloadScope};
@@ -392,6 +392,3 @@ const NOT_RELOADED: &str =
     "the rule files and routing were not loaded, and the previous ones remain active";
 const UNREADABLE_ROUTING: &str =
     "this broker cannot read the replicated alertmanager.yml: upgrade it, or apply the file again";
-const RESTORED: &str = "no notifications are sent, because this state was restored from a backup: run \
-     `strobe alerts resume` if it replaces the original";
-const SENDING_OFF: &str = "no notifications are sent, because broker.alerts.send is false";

@@ -40,13 +40,17 @@ pub(super) fn list(args: &ListingArgs) -> Result<String, String> {
 
     BrokerRequest::to("channels").list(args, |answer| {
         let rows: Vec<_> = items(&answer["channels"]).iter().map(row).collect();
-        match rows.is_empty() {
+        let mut lines = vec![match rows.is_empty() {
             true if answer["has_routing"] == false => NOBODY_IS_TOLD.to_owned(),
             true => "No receiver has a channel, so no notifications are sent.".to_owned(),
             false => {
                 table(&["CHANNEL", "TO", "QUEUED", "LAST ATTEMPT", "STATUS", "RESPONSE"], &rows)
             }
-        }
+        }];
+
+        let why_not_sending = answer["why_not_sending"].as_str();
+        lines.extend(why_not_sending.map(|why| format!("Warning: {}", foreign::line(why))));
+        lines.join("\n")
     })
 }
 

@@ -2,17 +2,19 @@
 
 use super::params::{DEFAULT_LIMIT, PageParams, required_text};
 use crate::alerting::AlertingServices;
+use crate::alerting::configuration::AlertDocuments;
 use crate::http::body::{Form, Json};
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
 use crate::system::clock::wall_ms;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use strobe_rules::channels::ChannelSet;
-use strobe_rules::dispatch::DeliveryEntry;
+use strobe_rules::dispatch::{AlertDispatcher, DeliveryEntry};
 use strobe_rules::labels::LabelSet;
 use strobe_rules::notification::{ChannelId, DeliveryStatus};
+use strobe_rules::routing::RoutingConfig;
 
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct DeliveryLogQuery {
@@ -31,6 +33,9 @@ pub(crate) struct ChannelName {
 #[derive(Serialize, JsonSchema)]
 pub(crate) struct ChannelList {
     has_routing: bool,
+    /// Present while sending is off, as after a restore.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    why_not_sending: Option<&'static str>,
     can_change: bool,
     /// Always true: channels can be added beside an alertmanager.yml.
     is_editable: bool,
@@ -98,11 +103,12 @@ struct ListedRota {
 pub(crate) fn list(
     call: &ServiceCall<'_, AlertingServices>,
 ) -> Result<Json<ChannelList>, ServiceError> {
-    let can_change = call.may_change_alerting;
+    let (can_change, documents) = (call.may_change_alerting, call.services.documents.current());
     call.services.alerts.read(|dispatcher, _| {
-        let channels = dispatcher.config().channels.channels().map(|channel| {
+        let config = listed_routing(&documents, dispatcher);
+        let channels = config.channels.channels().map(|channel| {
             let status = dispatcher.channel_status(&channel.id);
-            let filter = dispatcher.config().added_filter(&channel.id.receiver);
+            let filter = config.added_filter(&channel.id.receiver);
             ListedChannel {
                 is_added: filter.is_some(),
                 filter: filter.iter().flat_map(|set| &set.0).map(ToString::to_string).collect(),
@@ -119,7 +125,8 @@ pub(crate) fn list(
         });
 
         Json(ChannelList {
-            has_routing: dispatcher.config().has_routes(),
+            has_routing: config.has_routes(),
+            why_not_sending: documents.why_not_sending(),
             can_change,
             is_editable: true,
             channels: channels.collect(),
@@ -132,6 +139,7 @@ pub(crate) fn log(
     Form(query): Form<DeliveryLogQuery>,
 ) -> Result<Json<DeliveryLog>, ServiceError> {
     let (name, window) = (query.channel.as_deref(), query.page.window(DEFAULT_LIMIT));
+    let documents = call.services.documents.current();
     call.services.alerts.read(|dispatcher, _| {
         let entries = dispatcher
             .deliveries()
@@ -140,7 +148,7 @@ pub(crate) fn log(
 
         // A removed channel still has its log, but a mistyped name must not look like a quiet channel.
         if let Some(name) = name.filter(|_| entries.is_empty()) {
-            find(&dispatcher.config().channels, name)?;
+            find(&listed_routing(&documents, dispatcher).channels, name)?;
         }
         let shown = window.of(&entries).map(|entry| describe(entry)).collect();
         Ok(Json(DeliveryLog { total: entries.len(), entries: shown }))
@@ -155,6 +163,10 @@ pub(crate) fn test(
         &call.services.alerts,
         required_text("channel", Some(&channel), "name one, such as ops/email/0")?,
     );
+    if let Some(why) = call.services.documents.current().why_not_sending() {
+        return Err(ServiceError::refused(why));
+    }
+
     let found = alerts.read(|dispatcher, _| find(&dispatcher.config().channels, name))??;
     let [channel] = found.as_slice() else {
         return Err(ServiceError::invalid(format!(
@@ -186,6 +198,14 @@ pub(crate) fn on_call(
         next: shift.next,
     });
     Ok(Json(OnCallList { rotas: rotas.collect() }))
+}
+
+/// While sending is off, the dispatcher has no channels, but the configured ones still exist.
+fn listed_routing(documents: &AlertDocuments, dispatcher: &AlertDispatcher) -> Arc<RoutingConfig> {
+    match documents.why_not_sending() {
+        Some(_) => documents.routing_config(),
+        None => Arc::clone(dispatcher.config()),
+    }
 }
 
 /// Returns the channel of this name, or all of the receiver of this name; at least one.

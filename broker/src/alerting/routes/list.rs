@@ -99,6 +99,7 @@ pub(crate) fn groups(
     // The empty key names the group of the alerts that lack the label.
     let only_key = query.group.as_deref().or_else(|| call.form.all("group").next());
     let (can_change, mut warnings) = (call.may_change_alerting, call.services.alerts.problems());
+    let documents = call.services.documents.current();
 
     call.services.alerts.read(|dispatcher, now_ms| {
         let in_group =
@@ -119,15 +120,12 @@ pub(crate) fn groups(
             total: alerts.len(),
             counts: AttentionCounts::of(&alerts),
             groups_total: groups.len(),
-            has_routing: dispatcher.config().has_routes()
-                || call.services.documents.current().has_alertmanagers(),
+            has_routing: documents.routing_config().has_routes() || documents.has_alertmanagers(),
             can_change,
             warnings,
             groups: of_groups
                 .of(&groups)
-                .map(|group| {
-                    group.describe(of_alerts, &call.services.documents.current().adjustments)
-                })
+                .map(|group| group.describe(of_alerts, &documents.adjustments))
                 .collect(),
         })
     })

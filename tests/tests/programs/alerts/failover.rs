@@ -90,10 +90,46 @@ fn a_restored_backup_tells_nobody_until_it_is_resumed() {
         assert!(page.contains("Before") && page.contains("restored from a backup"), "{page}");
         assert!(has_metric(&strobe, "notifications_queued 0"));
         assert!(!hook.messages("/ops").iter().any(|message| message.fires("After")));
+        assert_commands_explain(&strobe, "strobe alerts resume");
 
         strobe.command(&["alerts", "resume"]).unwrap();
         hook.wait_for("/ops", |message| message.fires("After"));
+        assert!(!strobe.command(&["alerts", "channels"]).unwrap().contains("Warning"));
     }
+}
+
+#[test]
+fn channels_are_listed_while_sending_is_off() {
+    let hook = WebhookReceiver::start();
+    let setup = AlertingSetup {
+        routing: &routing_to(&hook.url()),
+        args: &["--set", "broker.alerts.send=false"],
+        ..AlertingSetup::default()
+    };
+    let strobe = TestStrobe::start("sending-off", setup);
+    strobe.wait_until_alerting();
+
+    assert_commands_explain(&strobe, "broker.alerts.send is false");
+    assert!(hook.messages("/ops").is_empty());
+}
+
+/// Checks that the commands say why nothing is sent, and do not deny that the channel `ops` exists.
+fn assert_commands_explain(strobe: &TestStrobe, reason: &str) {
+    let channels = strobe.command(&["alerts", "channels"]).unwrap();
+    assert!(channels.contains("ops/webhook/0") && channels.contains(reason), "{channels}");
+
+    // `status` fails for any problem of this machine, and prints the same line either way.
+    for command in ["alerts", "status"] {
+        let (Ok(text) | Err(text)) = strobe.command(&[command]);
+        assert!(
+            text.contains(reason) && !text.contains("No routes") && !text.contains("are set up"),
+            "{text}"
+        );
+    }
+
+    let refusal = strobe.command(&["alerts", "test", "ops"]).unwrap_err();
+    assert!(refusal.contains(reason), "{refusal}");
+    strobe.command(&["alerts", "log", "ops"]).unwrap();
 }
 
 /// Fires an alert and waits for its message, by when any message that was due earlier has been begun.

@@ -1752,6 +1752,10 @@ export interface ChannelList {
    * Always true: channels can be added beside an alertmanager.yml.
    */
   is_editable: boolean;
+  /**
+   * Present while sending is off, as after a restore.
+   */
+  why_not_sending?: string | null;
 }
 export interface ListedChannel {
   destination: string;

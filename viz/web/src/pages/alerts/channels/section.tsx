@@ -12,6 +12,7 @@ import { currentOffset, FilterChips, Pager } from "../../../ui/list-controls";
 import { POLLED_LIST, QueryView } from "../../../ui/query-view";
 import { Hint, Tag } from "../../../ui/status";
 import { joinFacts, shortTime } from "../../../ui/text";
+import { Warnings } from "../parts";
 import { ChannelRow } from "./channel-row";
 import { AddChannelButton, ExportChannelsButton, managesChannels } from "./dialogs";
 import { channelName, notificationContent, STATUSES } from "./text";
@@ -24,8 +25,9 @@ export function ChannelsSection() {
 
   return (
     <QueryView subject="channels" query={query}>
-      {({ channels, rotas, log }) => (
+      {({ channels, warnings, rotas, log }) => (
         <>
+          <Warnings warnings={warnings} />
           {rotas.length > 0 && (
             <ListCard title="On call">
               {rotas.map((rota) => (
@@ -61,13 +63,13 @@ export function ChannelsSection() {
 }
 
 async function load(logPage: Params<"GET", "/api/strobe/v1/channels/log">, signal: AbortSignal) {
-  const [{ channels }, { rotas }, log] = await Promise.all([
+  const [{ channels, why_not_sending }, { rotas }, log] = await Promise.all([
     get("/api/strobe/v1/channels", {}, signal),
     get("/api/strobe/v1/oncall", {}, signal),
     get("/api/strobe/v1/channels/log", logPage, signal),
   ]);
   channels.sort((a, b) => Number(b.is_failing) - Number(a.is_failing));
-  return { channels, rotas, log };
+  return { channels, warnings: why_not_sending ? [why_not_sending] : [], rotas, log };
 }
 
 function ChannelActions({ hasAdded }: { hasAdded: boolean }) {
