@@ -101,6 +101,18 @@ pub(crate) fn of_reports(
     for (id, answer) in answers {
         of_stored_data(&format!("broker {id}"), answer, &mut found);
     }
+
+    // If no broker sends, that is meant, and the list of alerts says so.
+    let with_setting =
+        |sends| answers.iter().filter(move |(_, answer)| answer.sends_notifications == Some(sends));
+    if with_setting(true).next().is_some() {
+        for (id, _) in with_setting(false) {
+            let why = format!(
+                "broker {id} has broker.alerts.send=false, so the cluster sends no notifications whenever it leads"
+            );
+            push_bad(&mut found, SENDING_OFF, &why);
+        }
+    }
     found
 }
 
@@ -382,6 +394,7 @@ pub(crate) const SAMPLES_CUT: &str = "samples-cut";
 pub(crate) const LOGS_CUT: &str = "logs-cut";
 pub(crate) const SEALING_FAILS: &str = "sealing-fails";
 const RESTORE_GAP: &str = "restore-gap";
+const SENDING_OFF: &str = "sending-off";
 const GRPC_SENDER: &str = "grpc-sender";
 const IDLE_RULE: &str = "idle-retention-rule";
 const LOG_OUTPUT_BEHIND: &str = "log-output-behind";

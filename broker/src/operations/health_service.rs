@@ -8,6 +8,7 @@ use super::scaling::ScalingProposal;
 use super::vitals::{
     BrokerVitals, DiskUse, RawSampleReach, ReportedCut, ReportedFault, SavedTimes, VitalsReport,
 };
+use crate::alerting::document_service::DocumentService;
 use crate::copies::CopyService;
 use crate::forwarding::status::AggregatorStatus;
 use crate::hosts::check_service::CheckService;
@@ -70,6 +71,7 @@ pub(crate) struct HealthService {
     /// The present findings, as the query engine reads them.
     pub(super) findings: SeriesOverlay,
     pub(super) copies: Arc<CopyService>,
+    pub(super) alert_documents: Arc<DocumentService>,
     pub(super) forwarding: Arc<AggregatorStatus>,
     pub(crate) bucket: Option<Arc<BucketService>>,
     /// What a broker with seeds waits for after its start.
@@ -161,6 +163,7 @@ impl HealthService {
             maintenance_failure: self.store.lasting_failure(wall_ms()),
             restore_gap: self.restore_gap.describe(wall_ms()),
             grpc_advice: self.writes.otlp_senders.grpc_advice(wall_ms()),
+            sends_notifications: Some(self.alert_documents.current().settings.send),
             idle_rules: self.reported_idle_rules(),
             faults: self.faults(),
             saved: SavedTimes {

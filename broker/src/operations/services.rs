@@ -136,6 +136,7 @@ impl OperationServices {
             unarchived_logs: Mutex::default(),
             findings: metrics.findings.clone(),
             copies: Arc::clone(copies),
+            alert_documents: documents.clone(),
             forwarding: Arc::clone(&forwarding.status),
             stranded_history: parts
                 .bucket

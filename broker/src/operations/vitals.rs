@@ -79,6 +79,8 @@ pub(crate) struct VitalsReport {
     pub(crate) maintenance_failure: Option<String>,
     /// A sentence about the last client that has tried HTTP/2, if that was lately.
     pub(crate) grpc_advice: Option<String>,
+    /// Its `broker.alerts.send`. `None` from an older version.
+    pub(crate) sends_notifications: Option<bool>,
     /// What a recent restore has lost.
     pub(crate) restore_gap: Option<String>,
     /// A sentence for each retention rule of logs that matches no stream.
