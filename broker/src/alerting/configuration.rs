@@ -3,7 +3,7 @@
 use super::documents::{DocumentTable, StoredDocument};
 use super::files::{NamedText, RoutingFiles};
 use super::settings::{AlertSettings, RULES_TEXT_KEY};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use strobe_rules::default_rules::RuleAdjustments;
 use strobe_rules::routing::RoutingConfig;
 use strobe_scrape::config::PrometheusConfig;
@@ -57,6 +57,8 @@ pub(crate) struct LoadedRouting {
     /// A sentence for each added channel whose name the file has too.
     pub(crate) conflicts: Vec<String>,
     pub(crate) config: Arc<RoutingConfig>,
+    /// There is only one such copy, so that it never looks like a change.
+    paused: OnceLock<Arc<RoutingConfig>>,
 }
 
 impl AlertDocuments {
@@ -113,18 +115,21 @@ impl AlertDocuments {
         Arc::clone(self.routing.as_ref().map_or(&self.no_routing, |routing| &routing.config))
     }
 
-    /// Returns the routing by which notifications are sent.
+    /// Returns the routing by which notifications are sent. While sending is off, it is paused.
     pub(crate) fn sending_config(&self) -> Arc<RoutingConfig> {
-        match self.why_not_sending() {
-            None => self.routing_config(),
-            Some(_) => Arc::clone(&self.no_routing),
+        // Without its channels, the dispatcher would forget whom it owes a resolution.
+        match &self.routing {
+            Some(routing) if self.why_not_sending().is_some() => {
+                Arc::clone(routing.paused.get_or_init(|| Arc::new(routing.config.paused())))
+            }
+            _ => self.routing_config(),
         }
     }
 
     /// Returns a sentence if sending is off, whatever the routing says.
     pub(crate) fn why_not_sending(&self) -> Option<&'static str> {
         // The setting comes first, because resuming would not help while it is false.
-        (!self.settings.send).then_some(SENDING_OFF).or(self.is_restored.then_some(RESTORED))
+        if self.settings.send { self.is_restored.then_some(RESTORED) } else { Some(SENDING_OFF) }
     }
 
     pub(crate) fn has_alertmanagers(&self) -> bool {
@@ -166,7 +171,13 @@ impl AlertDocuments {
                  `strobe alerts remove-channel`"
             )));
         }
-        Ok(Some(Arc::new(LoadedRouting { files, added, conflicts, config })))
+        Ok(Some(Arc::new(LoadedRouting {
+            files,
+            added,
+            conflicts,
+            config,
+            paused: OnceLock::new(),
+        })))
     }
 }
 

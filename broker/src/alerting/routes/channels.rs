@@ -2,19 +2,17 @@
 
 use super::params::{DEFAULT_LIMIT, PageParams, required_text};
 use crate::alerting::AlertingServices;
-use crate::alerting::configuration::AlertDocuments;
 use crate::http::body::{Form, Json};
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
 use crate::system::clock::wall_ms;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::sync::{Arc, Mutex};
+use std::sync::Mutex;
 use strobe_rules::channels::ChannelSet;
-use strobe_rules::dispatch::{AlertDispatcher, DeliveryEntry};
+use strobe_rules::dispatch::DeliveryEntry;
 use strobe_rules::labels::LabelSet;
 use strobe_rules::notification::{ChannelId, DeliveryStatus};
-use strobe_rules::routing::RoutingConfig;
 
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct DeliveryLogQuery {
@@ -105,7 +103,7 @@ pub(crate) fn list(
 ) -> Result<Json<ChannelList>, ServiceError> {
     let (can_change, documents) = (call.may_change_alerting, call.services.documents.current());
     call.services.alerts.read(|dispatcher, _| {
-        let config = listed_routing(&documents, dispatcher);
+        let config = dispatcher.config();
         let channels = config.channels.channels().map(|channel| {
             let status = dispatcher.channel_status(&channel.id);
             let filter = config.added_filter(&channel.id.receiver);
@@ -139,7 +137,6 @@ pub(crate) fn log(
     Form(query): Form<DeliveryLogQuery>,
 ) -> Result<Json<DeliveryLog>, ServiceError> {
     let (name, window) = (query.channel.as_deref(), query.page.window(DEFAULT_LIMIT));
-    let documents = call.services.documents.current();
     call.services.alerts.read(|dispatcher, _| {
         let entries = dispatcher
             .deliveries()
@@ -148,7 +145,7 @@ pub(crate) fn log(
 
         // A removed channel still has its log, but a mistyped name must not look like a quiet channel.
         if let Some(name) = name.filter(|_| entries.is_empty()) {
-            find(&listed_routing(&documents, dispatcher).channels, name)?;
+            find(&dispatcher.config().channels, name)?;
         }
         let shown = window.of(&entries).map(|entry| describe(entry)).collect();
         Ok(Json(DeliveryLog { total: entries.len(), entries: shown }))
@@ -198,14 +195,6 @@ pub(crate) fn on_call(
         next: shift.next,
     });
     Ok(Json(OnCallList { rotas: rotas.collect() }))
-}
-
-/// While sending is off, the dispatcher has no channels, but the configured ones still exist.
-fn listed_routing(documents: &AlertDocuments, dispatcher: &AlertDispatcher) -> Arc<RoutingConfig> {
-    match documents.why_not_sending() {
-        Some(_) => documents.routing_config(),
-        None => Arc::clone(dispatcher.config()),
-    }
 }
 
 /// Returns the channel of this name, or all of the receiver of this name; at least one.

@@ -69,7 +69,10 @@ pub(crate) fn alertmanagers(
 pub(crate) fn resume(call: &ServiceCall<'_, AlertingServices>) -> Result<PlainText, ServiceError> {
     let documents = &call.services.documents;
     let text = match documents.resume_sending()? {
-        _ if !documents.current().settings.send => {
+        true if !documents.current().settings.send => {
+            "The pause after the restore has ended, but nothing is sent while broker.alerts.send is false."
+        }
+        false if !documents.current().settings.send => {
             "Nothing is sent while broker.alerts.send is false."
         }
         true => "Notifications are now enabled, including for alerts that are already firing.",

@@ -186,7 +186,8 @@ impl AlertWatchLoop {
     fn begin_report(&mut self, cause: OutageCause) {
         let documents = self.parts.documents.current();
         let (config, settings) = (documents.sending_config(), &documents.settings);
-        let has_audience = config.has_routes() || documents.forwarding().is_some();
+        let has_audience = documents.why_not_sending().is_none()
+            && (config.has_routes() || documents.forwarding().is_some());
         if !has_audience || !cause.falls_to(self.view.me, &self.parts.peers.survey()) {
             return;
         }

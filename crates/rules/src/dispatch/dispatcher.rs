@@ -90,6 +90,9 @@ impl AlertDispatcher {
         if Arc::ptr_eq(&self.config, &config) {
             return;
         }
+        if self.config.is_paused && !config.is_paused {
+            self.repeat_at_once();
+        }
         self.config = config;
 
         // Groups refer to routes by their index in the old tree, so they are built anew.
@@ -115,7 +118,9 @@ impl AlertDispatcher {
             self.flush(id);
         }
         // This follows the flushes, so that their messages can leave in the same step.
-        self.start_attempts();
+        if !self.config.is_paused {
+            self.start_attempts();
+        }
 
         while let Some(key) = self.used_tokens.pop_due(now_ms) {
             self.changes.mark(RecordTable::Tokens, key);
@@ -131,7 +136,8 @@ impl AlertDispatcher {
             self.group_timers.next_ms(),
             self.used_tokens.next_ms(),
         ];
-        self.queues.values().map(ChannelQueue::next_attempt_ms).chain(timers).flatten().min()
+        let queues = self.queues.values().filter(|_| !self.config.is_paused);
+        queues.map(ChannelQueue::next_attempt_ms).chain(timers).flatten().min()
     }
 
     /// Notes that the wall clock has jumped by `step_ms` while no time has passed.
@@ -167,6 +173,15 @@ impl AlertDispatcher {
                 self.changes.mark(RecordTable::Alerts, fingerprint.0);
             }
             self.alerts.schedule(fingerprint);
+        }
+    }
+
+    /// Makes every group's repeat due. After a restore, the original may have told its channels more than is known here.
+    fn repeat_at_once(&mut self) {
+        for (id, group) in &mut self.groups {
+            group.progress.next_tick_ms = self.now_ms;
+            group.progress.receipts.iter_mut().for_each(|receipt| receipt.at_ms = 0);
+            self.changes.mark(RecordTable::Groups, id.0);
         }
     }
 

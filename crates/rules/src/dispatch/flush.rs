@@ -90,7 +90,7 @@ impl AlertDispatcher {
         let held = group.members.iter().chain(&group.former_members).copied();
         let ended = held.filter(|fingerprint| self.alerts.firing(*fingerprint).is_none()).collect();
         let mut content = GroupContent { ended, ..GroupContent::default() };
-        if !self.config.muted_by(route, self.now_ms).is_empty() {
+        if self.config.is_paused || !self.config.muted_by(route, self.now_ms).is_empty() {
             return content;
         }
 

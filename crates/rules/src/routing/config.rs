@@ -24,9 +24,17 @@ pub struct RoutingConfig {
     pub(super) intervals: BTreeMap<String, TimeInterval>,
     pub(super) rotas: BTreeMap<String, WeeklyRota>,
     receiver_labels: BTreeMap<String, LabelSet>,
+    pub(crate) is_paused: bool,
 }
 
 impl RoutingConfig {
+    /// Returns a copy by which nothing is sent. Every alert is muted, and resolutions wait in their queues.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn paused(&self) -> Self {
+        Self { is_paused: true, ..self.clone() }
+    }
+
     /// Parses the file. The caller then adds the template files to `channels`.
     ///
     /// # Errors
@@ -81,7 +89,16 @@ impl RoutingConfig {
         let inhibit_rules = InhibitRule::read_all(root.list("inhibit_rules")?, &mut warnings)?;
         // The sections were not read in the order in which the user sees them.
         warnings.sort_by_key(|warning| warning.line);
-        Ok(Self { channels, warnings, tree, inhibit_rules, intervals, rotas, receiver_labels })
+        Ok(Self {
+            channels,
+            warnings,
+            tree,
+            inhibit_rules,
+            intervals,
+            rotas,
+            receiver_labels,
+            is_paused: false,
+        })
     }
 
     /// Adds the routes directly below the root of `other`, with their receivers. They take alerts besides this

@@ -7,6 +7,7 @@ mod config;
 mod delivery;
 mod grouping;
 mod muting;
+mod pauses;
 mod people;
 mod recovery;
 mod resolutions;

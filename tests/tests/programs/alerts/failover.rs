@@ -92,8 +92,17 @@ fn a_restored_backup_tells_nobody_until_it_is_resumed() {
         assert!(!hook.messages("/ops").iter().any(|message| message.fires("After")));
         assert_commands_explain(&strobe, "strobe alerts resume");
 
+        let ended =
+            json!([{ "labels": { "alertname": "Before" }, "endsAt": "2020-01-01T00:00:00Z" }]);
+        assert_eq!(strobe.http.post_json("/api/v2/alerts", &ended).status, 200);
+        wait("the resolution is queued", PATIENCE_S, || {
+            has_metric(&strobe, "notifications_queued 1")
+        });
+        assert!(!hook.messages("/ops").iter().any(|message| message.resolves("Before")));
+
         strobe.command(&["alerts", "resume"]).unwrap();
         hook.wait_for("/ops", |message| message.fires("After"));
+        hook.wait_for("/ops", |message| message.resolves("Before"));
         assert!(!strobe.command(&["alerts", "channels"]).unwrap().contains("Warning"));
     }
 }
@@ -111,6 +120,21 @@ fn channels_are_listed_while_sending_is_off() {
 
     assert_commands_explain(&strobe, "broker.alerts.send is false");
     assert!(hook.messages("/ops").is_empty());
+}
+
+#[test]
+fn a_follower_that_would_not_send_is_a_problem() {
+    let [first, mut second, _third] =
+        TestStrobe::start_cluster("one-off", AlertingSetup::default());
+    second.broker.kill();
+    second.command_line.extend(["--set", "broker.alerts.send=false"].map(str::to_owned));
+    second.restart();
+
+    wait("the status names the broker", PATIENCE_S, || {
+        first
+            .command(&["status"])
+            .is_err_and(|text| text.contains("broker 2 has broker.alerts.send=false"))
+    });
 }
 
 /// Checks that the commands say why nothing is sent, and do not deny that the channel `ops` exists.

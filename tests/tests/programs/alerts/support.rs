@@ -24,7 +24,7 @@ pub(crate) struct TestStrobe {
     pub(crate) http: HttpClient,
     pub(crate) broker: Process,
     viz: Option<Process>,
-    command_line: Vec<String>,
+    pub(crate) command_line: Vec<String>,
     pub(crate) quic: String,
     /// Holds `rules.yml`, `alertmanager.yml` and the state directory.
     pub(crate) folder: Folder,
