@@ -269,16 +269,21 @@ impl DocumentTable {
     }
 }
 
-/// Keeps a state that comes from a backup from sending. Returns whether it had anybody to send to.
-pub(crate) fn mark_restored(state: &mut AgreedState) -> bool {
-    let mut table = DocumentTable::of(state);
-    table.set_restored(true);
+/// Returns whether a state has anybody to send notifications to.
+pub(crate) fn has_audience(state: &AgreedState) -> bool {
+    let table = DocumentTable::of(state);
     let has_alertmanagers = table
         .prometheus()
         .and_then(|it| it.content.parse_prometheus().ok())
         .is_some_and(|it| it.has_alertmanagers());
-    (table.routing().is_some() || table.added_channels().is_some() || has_alertmanagers)
-        && table.into_commands().iter().all(|part| state.run(part).is_ok())
+    table.routing().is_some() || table.added_channels().is_some() || has_alertmanagers
+}
+
+/// Keeps a state that comes from a backup from sending. Returns whether the state has taken the mark.
+pub(crate) fn mark_restored(state: &mut AgreedState) -> bool {
+    let mut table = DocumentTable::of(state);
+    table.set_restored(true);
+    table.into_commands().iter().all(|part| state.run(part).is_ok())
 }
 
 fn encode(value: &impl Serialize) -> Vec<u8> {

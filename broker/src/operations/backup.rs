@@ -24,7 +24,7 @@
 
 use super::expiry_guard;
 use super::read_positions::ReadPositions;
-use crate::alerting::documents::mark_restored;
+use crate::alerting::documents::{has_audience, mark_restored};
 use crate::cluster::ALONE_FILE;
 use crate::cluster::RESTORED_MEMBER_FILE;
 use crate::cluster::run::formation::FoundPlace;
@@ -417,6 +417,11 @@ pub(super) fn restore_checked(
         RestoreMode::Alone => {
             expiry_guard::suspend_until_join(dir, manifest.made_ms)
                 .map_err(io_error("write to", dir))?;
+
+            // It leaves the cluster's state behind, but its files bring the routing back when it starts.
+            let mut state = AgreedState::default();
+            assert!(mark_restored(&mut state), "an empty state has room for the mark");
+            save_standalone_image(dir, dir, &state.image())?;
         }
         RestoreMode::Held(address) => {
             let image = founding_image(from, origin.broker)?;
@@ -553,7 +558,7 @@ fn write_encrypted(origin: &Path, to: &Path, plain: &[u8]) -> Result<(), BackupE
 /// from no agent, and would page people about every host.
 fn without_sending(image: &[u8]) -> Option<Vec<u8>> {
     let mut state = AgreedState::of_image(image).ok()?;
-    mark_restored(&mut state).then(|| state.image())
+    (has_audience(&state) && mark_restored(&mut state)).then(|| state.image())
 }
 
 /// Creates a folder that only its owner may read, and checks that it is empty.

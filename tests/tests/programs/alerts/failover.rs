@@ -108,6 +108,29 @@ fn a_restored_backup_tells_nobody_until_it_is_resumed() {
 }
 
 #[test]
+fn a_member_that_is_restored_alone_tells_nobody_until_it_is_resumed() {
+    let hook = WebhookReceiver::start();
+    let setup = AlertingSetup { routing: &routing_to(&hook.url()), ..AlertingSetup::default() };
+    let mut strobe = TestStrobe::start("restored-alone", setup);
+    strobe.command(&["cluster", "init"]).unwrap();
+    pass_a_message(&strobe, &hook, "Before");
+
+    let backup = format!("{}/backup", strobe.folder.text());
+    strobe.command(&["backup", &backup]).unwrap();
+    strobe.broker.kill();
+    std::fs::remove_dir_all(strobe.folder.path().join("state")).unwrap();
+    strobe.command(&["restore", &backup, "--alone"]).unwrap();
+    strobe.restart();
+
+    strobe.http.fire(&[json!({ "alertname": "After" })]);
+    assert_commands_explain(&strobe, "strobe alerts resume");
+    assert!(!hook.messages("/ops").iter().any(|message| message.fires("After")));
+
+    strobe.command(&["alerts", "resume"]).unwrap();
+    hook.wait_for("/ops", |message| message.fires("After"));
+}
+
+#[test]
 fn channels_are_listed_while_sending_is_off() {
     let hook = WebhookReceiver::start();
     let setup = AlertingSetup {
@@ -139,7 +162,7 @@ fn a_follower_that_would_not_send_is_a_problem() {
 
 /// Checks that the commands say why nothing is sent, and do not deny that the channel `ops` exists.
 fn assert_commands_explain(strobe: &TestStrobe, reason: &str) {
-    let channels = strobe.command(&["alerts", "channels"]).unwrap();
+    let channels = strobe.command(&["alerts", "channels"]).expect("the list");
     assert!(channels.contains("ops/webhook/0") && channels.contains(reason), "{channels}");
 
     // `status` fails for any problem of this machine, and prints the same line either way.
@@ -151,9 +174,9 @@ fn assert_commands_explain(strobe: &TestStrobe, reason: &str) {
         );
     }
 
-    let refusal = strobe.command(&["alerts", "test", "ops"]).unwrap_err();
+    let refusal = strobe.command(&["alerts", "test", "ops"]).expect_err("no test is sent");
     assert!(refusal.contains(reason), "{refusal}");
-    strobe.command(&["alerts", "log", "ops"]).unwrap();
+    strobe.command(&["alerts", "log", "ops"]).expect("the channel is known");
 }
 
 /// Fires an alert and waits for its message, by when any message that was due earlier has been begun.
