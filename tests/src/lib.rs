@@ -17,7 +17,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 use strobe_test_support::TestDir;
 
-pub use strobe_test_support::{Process, binary, poll_until, wait};
+pub use strobe_test_support::{Process, WAIT_LIMIT, binary, poll_until, wait};
 
 /// A folder that is removed with the test.
 #[derive(Debug)]
@@ -134,8 +134,7 @@ pub fn http_post(address: &str, path: &str, form: &str) -> std::io::Result<(u16,
 /// What the socket says.
 pub fn http(address: &str, request: &str) -> std::io::Result<(u16, String)> {
     let mut stream = TcpStream::connect(address)?;
-    // A query waits up to 15 s for the copy of a broker that has just stopped.
-    stream.set_read_timeout(Some(Duration::from_secs(20)))?;
+    stream.set_read_timeout(Some(WAIT_LIMIT))?;
     stream.write_all(request.as_bytes())?;
     let mut text = Vec::new();
     stream.read_to_end(&mut text)?;

@@ -177,7 +177,7 @@ mod tests {
             let _taken = listener.accept().unwrap();
             one.rule("tcp dport 7 counter reject with tcp reset");
             client.write_all(b"text").unwrap();
-            crate::wait("it is reset", 2, || {
+            crate::wait("it is reset", || {
                 client.write_all(b"text").is_err_and(|why| why.kind() == ErrorKind::BrokenPipe)
                     || client.take_error().unwrap().is_some()
             });

@@ -13,6 +13,7 @@ use std::time::Duration;
 use strobe_agent::exposition::{ExpositionWriter, sample};
 use strobe_agent::sampler::{CollectorChoice, Sampler, SamplerConfig, TickTime};
 use strobe_agent::schemas::SchemaTableState;
+use strobe_test_support::WAIT_LIMIT;
 
 /// A collector, a file or directory that it reads, and one of its metrics.
 const SOURCES: [[&str; 3]; 14] = [
@@ -66,7 +67,7 @@ impl TickingHost {
     fn tick_until(&self, what: &str, is_done: impl Fn(&BTreeMap<String, String>) -> bool) {
         let mut series = BTreeMap::new();
         for _ in 0..5000 {
-            let text = self.ticks.recv_timeout(Duration::from_secs(10));
+            let text = self.ticks.recv_timeout(WAIT_LIMIT);
             let text = text.unwrap_or_else(|_| panic!("{what}: a tick hangs"));
             let samples = text.lines().filter_map(|line| line.rsplit_once(' '));
             series.extend(samples.map(|(name, value)| (name.to_owned(), value.to_owned())));
@@ -209,7 +210,7 @@ fn doctor_names_the_collectors_that_hang() {
     std::thread::spawn(move || {
         sender.send(lines.take_while(|line| !line.is_empty()).collect::<Vec<_>>())
     });
-    let report = report.recv_timeout(Duration::from_secs(40));
+    let report = report.recv_timeout(WAIT_LIMIT);
     drop(mounts);
     doctor.wait().unwrap();
 

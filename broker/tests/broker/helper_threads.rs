@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 use strobe_broker::config::KEYS;
 use strobe_broker::{Broker, BrokerConfig};
-use strobe_test_support::TestDir;
+use strobe_test_support::{TestDir, WAIT_LIMIT};
 use strobe_wire::ids::HostId;
 use strobe_wire::message::{ControlMessage, encode, frame_prefix};
 use strobe_wire::settings::Settings;
@@ -98,7 +98,7 @@ fn a_damaged_frame_ends_only_its_own_connection_and_nothing_after_it_is_stored()
 
     for (host, agent) in &mut agents {
         if is_damaged(*host) {
-            while agent.message(Duration::from_secs(5)).is_some() {}
+            while agent.message(WAIT_LIMIT).is_some() {}
             assert!(agent.closed.is_some(), "{host}");
         } else {
             agent.acked(5);

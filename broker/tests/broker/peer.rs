@@ -4,6 +4,7 @@ use bytes::Bytes;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use strobe_broker::Broker;
+use strobe_test_support::WAIT_LIMIT;
 use strobe_wire::frame::{FrameHeader, FrameKind, RowPayload, seal_row};
 use strobe_wire::ids::{BootId, HostId, Seq};
 use strobe_wire::limits::FRAME_BYTES_MAX;
@@ -52,13 +53,13 @@ impl Peer {
         })
         .unwrap();
         let conn = link.connect(now(), broker, dial).unwrap();
-        let end = now() + Duration::from_secs(5);
+        let end = now() + WAIT_LIMIT;
         let stream = loop {
             turn(&mut socket, &mut link);
             match link.poll() {
                 Some(LinkEvent::Connected { .. }) => break link.open(conn).unwrap(),
                 Some(LinkEvent::Closed { why, .. }) => panic!("not connected: {why}"),
-                _ => assert!(now() < end, "no handshake in 5 s"),
+                _ => assert!(now() < end, "no handshake"),
             }
         };
         Self { link, socket, conn, stream, reader: MessageReader::default(), closed: None }
@@ -104,7 +105,7 @@ impl Peer {
 
     pub(crate) fn acked(&mut self, wanted: u64) {
         loop {
-            match self.message(Duration::from_secs(5)) {
+            match self.message(WAIT_LIMIT) {
                 Some(ControlMessage::Ack { boot: 1, seq }) if wanted <= seq => return,
                 Some(ControlMessage::Ack { .. } | ControlMessage::Brokers(_)) => {}
                 other => panic!("{other:?} instead of an Ack to {wanted}: {:?}", self.closed),
@@ -125,8 +126,7 @@ impl Peer {
         let dial = DialMode::With(Alpn::Agent);
         let mut peer = Self::dial(broker.quic_addr(), Some(identity.clone()), &dial);
         words.iter().for_each(|word| peer.send(encode(word)));
-        let Some(ControlMessage::Welcome { stored_seq, .. }) = peer.message(Duration::from_secs(5))
-        else {
+        let Some(ControlMessage::Welcome { stored_seq, .. }) = peer.message(WAIT_LIMIT) else {
             panic!("no welcome: {:?}", peer.closed)
         };
         peer.send(encode(&ControlMessage::Schema(schema())));
@@ -152,7 +152,7 @@ pub(crate) fn enrol(
     let CertificateRequest { key_der, csr_der: csr } = CertificateRequest::generate().unwrap();
     let (secret, role) = (token.secret.to_vec(), "agent".to_owned());
     peer.send(encode(&ControlMessage::Enrol { secret, host: host.0, role, csr }));
-    match peer.message(Duration::from_secs(5)) {
+    match peer.message(WAIT_LIMIT) {
         Some(ControlMessage::Enrolled { certificate, ca }) => {
             Ok(TlsIdentity { key_der, certificate_der: certificate, ca_der: ca })
         }

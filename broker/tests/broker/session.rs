@@ -9,6 +9,7 @@ use std::time::Duration;
 use strobe_broker::config::KEYS;
 use strobe_broker::{Broker, BrokerConfig, FeedUpdate, control};
 use strobe_store::{LabelMatcher, MatchOp, ScanBuffers, ScanLimits, TimeRange};
+use strobe_test_support::WAIT_LIMIT;
 use strobe_wire::ids::HostId;
 use strobe_wire::link::{Alpn, DialMode};
 use strobe_wire::message::{ApiRequest, ControlMessage, Hello, encode};
@@ -63,7 +64,7 @@ fn operate(broker_dir: &Path, method: &str, path: &str, query: &str) -> (u16, St
         query: query.into(),
         ..ApiRequest::default()
     };
-    let answer = control::ask(broker_dir, request, Duration::from_secs(5)).unwrap();
+    let answer = control::ask(broker_dir, request, WAIT_LIMIT).unwrap();
     (answer.status, String::from_utf8(answer.body).unwrap())
 }
 
@@ -152,7 +153,7 @@ fn a_revoked_host_is_out_until_it_enrols_anew() {
     assert_eq!(operate(&dir, "POST", "/api/strobe/v1/revoke", "host=nobody").0, 404);
     let (status, said) = operate(&dir, "POST", "/api/strobe/v1/revoke", &format!("host={HOST}"));
     assert!(status == 200 && said.contains("Revoked"), "{said}");
-    assert_eq!(agent.message(Duration::from_secs(5)), None);
+    assert_eq!(agent.message(WAIT_LIMIT), None);
     let why = agent.closed.unwrap_or_default();
     assert!(why.contains("revoked by the broker's operator"), "{why}");
     let (_, hosts) = operate(&dir, "GET", "/api/strobe/v1/hosts", "");
@@ -164,7 +165,7 @@ fn a_revoked_host_is_out_until_it_enrols_anew() {
     let dial = DialMode::With(Alpn::Agent);
     let mut agent = Peer::dial(broker.quic_addr(), Some(identity), &dial);
     agent.send(encode(&ControlMessage::Hello(hello(HOST, "a"))));
-    assert_eq!(agent.message(Duration::from_secs(5)), None);
+    assert_eq!(agent.message(WAIT_LIMIT), None);
     let why = agent.closed.unwrap_or_default();
     assert!(why.contains("revoked by the broker's operator"), "{why}");
     let (_, metrics) = operate(&dir, "GET", "/metrics", "");
@@ -184,7 +185,7 @@ fn a_liar_is_closed_and_told_why() {
     let dial = DialMode::With(Alpn::Agent);
     let mut peer = Peer::dial(broker.quic_addr(), Some(identity), &dial);
     peer.send(encode(&ControlMessage::Hello(Hello { host: 99, ..hello(HOST, "a") })));
-    assert_eq!(peer.message(Duration::from_secs(5)), None);
+    assert_eq!(peer.message(WAIT_LIMIT), None);
     let why = peer.closed.unwrap_or_default();
     assert!(why.contains("certificate"), "{why}");
     assert!(times(&broker).is_empty());
@@ -204,7 +205,7 @@ fn a_broker_stops_though_its_directory_is_gone() {
         broker.stop();
         done.send(()).unwrap();
     });
-    stopped.recv_timeout(Duration::from_secs(20)).expect("it stops");
+    stopped.recv_timeout(WAIT_LIMIT).expect("it stops");
 }
 
 /// The rows of two hosts with one name were mixed into one series, for which `rate` gave 82 million forks a

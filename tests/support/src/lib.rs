@@ -12,4 +12,4 @@ pub use redis::{RedisProcess, free_port};
 pub use seeds::few_or_all;
 pub use small_disk::on_small_disk;
 pub use test_dir::TestDir;
-pub use wait::{poll_until, wait};
+pub use wait::{WAIT_LIMIT, poll_until, wait};

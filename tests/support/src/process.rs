@@ -41,7 +41,7 @@ impl Process {
     #[must_use]
     pub fn spawn(command: &mut Command) -> Self {
         let mut child = command.spawn().unwrap_or_else(|why| {
-            panic!("cannot start {command:?}: {why}; `make test` builds and installs all that tests need")
+            panic!("cannot start {command:?}: {why}; `make test-all` builds and installs all that tests need")
         });
         let stdout = child.stdout.take().map(BufReader::new);
         Self { child, stdout }

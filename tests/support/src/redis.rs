@@ -1,10 +1,9 @@
 //! Real Redis servers and Sentinels on loopback.
 
-use crate::{Process, TestDir};
+use crate::{Process, TestDir, wait};
 use nix::sys::signal::Signal;
 use std::net::{TcpListener, TcpStream};
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 /// A `redis-server` that saves nothing, and ends when this is dropped.
 #[derive(Debug)]
@@ -65,11 +64,8 @@ impl RedisProcess {
         let mut command = Command::new("redis-server");
         let process = Process::spawn(command.args(args).current_dir(&dir).stdout(Stdio::null()));
 
-        let is_listening = (0..START_POLLS_MAX).any(|_| {
-            std::thread::park_timeout(POLL_PAUSE);
-            TcpStream::connect(("127.0.0.1", port)).is_ok()
-        });
-        assert!(is_listening, "redis-server does not listen at port {port}");
+        let what = format!("redis-server listens at port {port}");
+        wait(&what, || TcpStream::connect(("127.0.0.1", port)).is_ok());
         Self { process, port, _dir: dir }
     }
 }
@@ -83,6 +79,3 @@ pub fn free_port() -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").expect("loopback has a free port");
     listener.local_addr().expect("it is bound").port()
 }
-
-const POLL_PAUSE: Duration = Duration::from_millis(10);
-const START_POLLS_MAX: usize = 1500;

@@ -2,13 +2,18 @@
 
 use std::time::{Duration, Instant};
 
+/// How long a test waits for any condition. Only a failing test waits this long, so it allows for a very busy machine.
+///
+/// It says nothing about speed: a test that asserts how long something took must run alone (`.config/nextest.toml`).
+pub const WAIT_LIMIT: Duration = Duration::from_secs(120);
+
 /// Calls `probe` until it succeeds, and returns its value. Its error says what it found instead.
 ///
 /// # Panics
-/// After `seconds`, with the last error.
+/// After [`WAIT_LIMIT`], with the last error.
 #[track_caller]
 #[expect(clippy::disallowed_methods, reason = "real processes need real time to pass")]
-pub fn poll_until<T>(seconds: u64, mut probe: impl FnMut() -> Result<T, String>) -> T {
+pub fn poll_until<T>(mut probe: impl FnMut() -> Result<T, String>) -> T {
     let started_at = Instant::now();
     loop {
         let found = match probe() {
@@ -16,7 +21,7 @@ pub fn poll_until<T>(seconds: u64, mut probe: impl FnMut() -> Result<T, String>)
             Err(found) => found,
         };
         let waited = started_at.elapsed();
-        assert!(waited < Duration::from_secs(seconds), "not within {seconds} s: {found:.3000}");
+        assert!(waited < WAIT_LIMIT, "not within {WAIT_LIMIT:?}: {found:.3000}");
 
         // What is quick is seen at once, and a long wait leaves the CPU to the programs under test.
         std::thread::sleep((waited / 10).clamp(PAUSE_MIN, PAUSE_MAX));
@@ -26,12 +31,12 @@ pub fn poll_until<T>(seconds: u64, mut probe: impl FnMut() -> Result<T, String>)
 /// Waits until `is_ready` holds, and returns the seconds that it took.
 ///
 /// # Panics
-/// After `seconds`, with `what`.
+/// After [`WAIT_LIMIT`], with `what`.
 #[track_caller]
 #[expect(clippy::disallowed_methods, reason = "real processes need real time to pass")]
-pub fn wait(what: &str, seconds: u64, mut is_ready: impl FnMut() -> bool) -> f64 {
+pub fn wait(what: &str, mut is_ready: impl FnMut() -> bool) -> f64 {
     let started_at = Instant::now();
-    poll_until(seconds, || is_ready().then_some(()).ok_or_else(|| what.to_owned()));
+    poll_until(|| is_ready().then_some(()).ok_or_else(|| what.to_owned()));
     started_at.elapsed().as_secs_f64()
 }
 

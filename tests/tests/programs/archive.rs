@@ -2,7 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a failure here is a failed test")]
 
-use crate::copies::site::{Acknowledged, CopySite, PATIENCE_S};
+use crate::copies::site::{Acknowledged, CopySite};
 use crate::model::lines::{LineAnswer, LineMap};
 use crate::support::redis::now_ms;
 use crate::support::{Broker, Cluster};
@@ -104,7 +104,7 @@ fn stubs(dir: &str) -> usize {
 }
 
 fn sync(site: &CopySite, at: usize) {
-    wait("a round succeeds", PATIENCE_S, || {
+    wait("a round succeeds", || {
         run("strobe", &["archive", "sync", "--dir", &site.cluster.dir(at)]).0
     });
 }
@@ -159,7 +159,7 @@ fn everything_returns_from_s3_after_the_disk_is_lost() {
     ] {
         println!("{}", site.command(0, command));
     }
-    wait("the S3 server is ready", PATIENCE_S, || work.path().join("ready").exists());
+    wait("the S3 server is ready", || work.path().join("ready").exists());
     sync(&site, 0);
     assert!(stubs(&site.cluster.dir(0)) > 5);
 
@@ -188,7 +188,7 @@ fn everything_returns_from_s3_after_the_disk_is_lost() {
         old_lines.compare(&LineAnswer::ask(&site.http[0], &time_ms).unwrap(), &time_ms, mode);
         assert_says(&site.command(0, "user list"), "kept-user");
         assert_says(&site.command(0, "dashboards list"), "kept-board");
-        wait("the rule runs", PATIENCE_S, || {
+        wait("the rule runs", || {
             site.cluster.get(0, "/api/v1/rules", "").to_string().contains("KeptRule")
         });
         assert_says(&site.command(0, "archive sync"), "strobe archive resume");
@@ -249,7 +249,7 @@ fn secrets_are_encrypted_and_deleted_samples_leave_the_archive() {
     let answer = strobe_broker::control::ask(
         site.cluster.dir(0).as_ref(),
         request,
-        std::time::Duration::from_secs(30),
+        strobe_tests::WAIT_LIMIT,
     );
     assert_eq!(answer.unwrap().status, 400, "without a selector");
 
@@ -279,12 +279,12 @@ fn evicted_history_survives_a_failure_a_deletion_and_a_drain_in_a_cluster() {
     let mut site = CopySite { cluster: Cluster::made_of(brokers.collect()), http };
     sync(&site, 0);
     site.await_copies(0, 3);
-    wait("the copy has stubs", PATIENCE_S, || (1..3).any(|at| stubs(&site.cluster.dir(at)) > 5));
+    wait("the copy has stubs", || (1..3).any(|at| stubs(&site.cluster.dir(at)) > 5));
 
     site.cluster.kill(0);
     let (_, report, _) = run("strobe", &["store", "check", &site.cluster.dir(0)]);
     assert_says(&report, "segments are only in the archive");
-    wait("the copy answers", PATIENCE_S, || {
+    wait("the copy answers", || {
         site.cluster
             .query(2, "sum by (instance) (count_over_time(old[1d]))")
             .0
@@ -300,15 +300,13 @@ fn evicted_history_survives_a_failure_a_deletion_and_a_drain_in_a_cluster() {
 
     let drained = folder(&site, 0);
     println!("{}", site.command(1, "cluster drain 1"));
-    wait("it has left", PATIENCE_S, || site.cluster.status(1).members.len() == 2);
+    wait("it has left", || site.cluster.status(1).members.len() == 2);
     site.cluster.kill(0);
     assert_says(
         &strobe(&format!("archive forget {} --id {drained} --force", work.text())),
         "Deleted",
     );
-    wait("the others have its history", PATIENCE_S, || {
-        old_samples(&site, 2) == Ok(OLD_SAMPLES / 2)
-    });
+    wait("the others have its history", || old_samples(&site, 2) == Ok(OLD_SAMPLES / 2));
 
     sync(&site, 1);
     let restored = Folder::new("archive-member");

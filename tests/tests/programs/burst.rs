@@ -17,7 +17,7 @@ fn a_burst_that_is_asked_for_is_stored_beside_the_hosts_history() {
     let args = ["--dir", &own, "--broker", &broker, "--token", token.trim()];
     let more = ["--recorder", "--instance", "flown"];
     let mut agent = Process::start("strobe-agent", &[&args[..], &more].concat());
-    wait("the host is there", 20, || !query(&viz, "node_load1").is_empty());
+    wait("the host is there", || !query(&viz, "node_load1").is_empty());
 
     // It shall have something to tell of the time before.
     pause(3_000);
@@ -27,7 +27,7 @@ fn a_burst_that_is_asked_for_is_stored_beside_the_hosts_history() {
     pause(300);
     agent.signal(Signal::SIGUSR2);
     let mut bursts = Vec::new();
-    wait("both bursts are stored", 40, || {
+    wait("both bursts are stored", || {
         let (_, body) = http_get(&viz, "/api/strobe/v1/bursts?host=flown").unwrap_or_default();
         let list: serde_json::Value = serde_json::from_str(&body).unwrap_or_default();
         bursts = list.as_array().cloned().unwrap_or_default();
@@ -54,7 +54,7 @@ fn a_burst_that_is_asked_for_is_stored_beside_the_hosts_history() {
     let signal =
         bursts.iter().find(|burst| burst["reason"] == "signal").expect("it was waited for");
     let at_s = signal["at_ms"].as_f64().expect("a time") / 1000.0;
-    wait("their samples are all there, from before to ten seconds after", 20, || {
+    wait("their samples are all there, from before to ten seconds after", || {
         let times = samples(running);
         let ends = times.first().zip(times.last());
         ends.is_some_and(|(first, last)| first.0 + 1.0 < at_s && at_s + 9.5 < last.0)

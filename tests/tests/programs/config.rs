@@ -61,7 +61,7 @@ impl Fleet {
     }
 
     fn wait_until_it_runs(&self, name: &str, version: u64) {
-        wait(&format!("{name} runs version {version}"), 60, || {
+        wait(&format!("{name} runs version {version}"), || {
             let of = &self.runs(name)["configuration"];
             of["version"] == version && of["proven"] == true
         });
@@ -241,7 +241,7 @@ fn a_hosts_name_is_one_line_and_no_escape() {
         assert!(!said.lines().any(|line| line.starts_with("2 hosts")), "{args:?}: {said:?}");
     }
     // It may be on its way back with the new version.
-    wait("it answers", 20, || fleet.strobe(&["host", "mounts", NAME]).0);
+    wait("it answers", || fleet.strobe(&["host", "mounts", NAME]).0);
     let (_, said, why) = fleet.strobe(&["host", "mounts", NAME]);
     assert!(!said.contains('\u{1b}'), "{said}{why}");
 }
@@ -251,7 +251,7 @@ fn a_hosts_name_is_one_line_and_no_escape() {
 fn a_trial_outlives_its_leader() {
     let mut cluster = Cluster::start("config", 3);
     let agents = crate::support::Agents::start(&cluster, 3);
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     let folder = Folder::new("config-cluster");
     let file = folder.path().join("fleet.toml");
     std::fs::write(&file, "[agent]\nscores = false\n").expect("writable");
@@ -264,7 +264,7 @@ fn a_trial_outlives_its_leader() {
         run("strobe", &args)
     };
     let mut said = (false, String::new(), String::new());
-    wait("all hosts say what they run", 20, || {
+    wait("all hosts say what they run", || {
         said = apply(others[0]);
         said.0
     });
@@ -276,17 +276,17 @@ fn a_trial_outlives_its_leader() {
         let all: Value = serde_json::from_str(&text).unwrap_or_default();
         if ok { all[0]["stage"].as_str().unwrap_or_default().to_owned() } else { String::new() }
     };
-    wait("the trial is over", 120, || {
+    wait("the trial is over", || {
         let stages = [stage(others[0]), stage(others[1])];
         stages[0] == stages[1] && stages.iter().all(|s| s == "in force" || s == "taken back")
     });
     cluster.restart(leader);
-    cluster.wait_until_balanced(60);
-    agents.wait_until_all_are_heard(30);
+    cluster.wait_until_balanced();
+    agents.wait_until_all_are_heard();
     let wanted = u64::from(stage(others[0]) == "in force");
     println!("the trial ended: {}", stage(others[0]));
     for dir in &dirs {
-        wait("every host and broker runs what is in force", 90, || {
+        wait("every host and broker runs what is in force", || {
             let (_, text, _) = run("strobe", &["config", "status", "--json", "--dir", dir]);
             let status: Value = serde_json::from_str(&text).unwrap_or_default();
             let list = |key: &str| status[key].as_array().cloned().unwrap_or_default();

@@ -38,7 +38,7 @@ fn the_doctor_finds_what_is_wrong_and_disturbs_nobody() {
     let with = [&base[..], &["--token", token.trim()]].concat();
     let mut agent = Process::start("strobe-agent", &with);
     let identity = folder.path().join("agent/identity.pem");
-    wait("it has enrolled", 20, || identity.exists());
+    wait("it has enrolled", || identity.exists());
     let (code, report) = doctor(&base);
     assert_eq!(code, 0, "{report}");
     let (state, found, _) = of(&report, "broker", &listen);

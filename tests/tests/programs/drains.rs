@@ -40,10 +40,10 @@ fn drain_and_lose(name: &str, more: &[&str]) {
 
     for round in 0..rounds {
         let (gone, stays) = (round % 3, [(round + 1) % 3, (round + 2) % 3]);
-        agents.wait_until_all_are_heard(30);
+        agents.wait_until_all_are_heard();
         // What is younger may still be on its way from an agent.
         let mut rows = String::new();
-        wait("each agent has a row that is 5 s old", 30, || {
+        wait("each agent has a row that is 5 s old", || {
             let until_s = crate::support::redis::now_ms() / 1000 - 5;
             rows = format!("count_over_time(node_load1[1h] @ {until_s})");
             cluster.query(stays[0], &rows).0.len() == 3
@@ -73,11 +73,11 @@ fn drain_and_lose(name: &str, more: &[&str]) {
                 let missing = writer.missing(&http[at]);
                 assert!(missing.is_empty(), "round {round}, asked {at}: {missing:?}");
             }
-            wait("nobody asks it any more", 10, || cluster.query(at, &rows).1.is_empty());
+            wait("nobody asks it any more", || cluster.query(at, &rows).1.is_empty());
             assert_eq!(cluster.query(at, &rows), before, "round {round}, asked {at}");
         }
         cluster.join_anew(gone, stays[0]);
-        cluster.wait_until_balanced(60);
+        cluster.wait_until_balanced();
     }
     let samples: usize = writers.iter().map(LedgerWriter::samples).sum();
     println!(
@@ -93,5 +93,5 @@ fn drain(cluster: &Cluster, gone: usize, asked: usize) {
     let args = ["cluster", "drain", &id.to_string(), "--dir", &cluster.dir(asked)];
     let (ok, said, why) = run("strobe", &args);
     assert!(ok, "{said}{why}");
-    wait("it has left", 60, || !cluster.status(asked).members.iter().any(|of| of.id == id));
+    wait("it has left", || !cluster.status(asked).members.iter().any(|of| of.id == id));
 }

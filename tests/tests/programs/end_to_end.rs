@@ -26,7 +26,7 @@ fn one_command_shows_this_host() {
     let mut strobe = up(dir.text(), &viz, &broker, &[]);
     let line = strobe.line();
     assert!(line.contains(&format!("http://{viz}")), "printed {line:?}");
-    wait("this host is there", 10, || !query(&viz, "node_load1").is_empty());
+    wait("this host is there", || !query(&viz, "node_load1").is_empty());
     let (status, page) = http_get(&viz, "/").expect("the dashboard answers");
     assert!(status == 200 && page.contains("<!doctype html"), "{status}: {page:.200}");
     assert!(strobe.terminate(), "SIGTERM ends it well");
@@ -43,7 +43,7 @@ fn nothing_stored_is_lost_by_repeated_kills() {
     for round in 0..rounds {
         let mut strobe = up(dir.text(), &viz, &broker, &["--set", "agent.interval=100ms"]);
         let mut after = None;
-        wait("the store answers", 20, || {
+        wait("the store answers", || {
             after = stored(&viz);
             after.is_some()
         });
@@ -61,7 +61,7 @@ fn nothing_stored_is_lost_by_repeated_kills() {
 fn ten_agents_are_ten_hosts() {
     let (dir, viz, broker) = (Folder::new("ten"), free_address(), free_address());
     let _strobe = up(dir.text(), &viz, &broker, &["--no-agent"]);
-    wait("the broker is ready", 10, || {
+    wait("the broker is ready", || {
         http_get(&viz, "/-/ready").is_ok_and(|(status, _)| status == 200)
     });
     let mut agents = Vec::new();
@@ -76,7 +76,7 @@ fn ten_agents_are_ten_hosts() {
         let args = [&args[..], &[&proc, "--instance", &name]].concat();
         agents.push(Process::start("strobe-agent", &args));
     }
-    wait("ten hosts are there", 30, || {
+    wait("ten hosts are there", || {
         query(&viz, "count(count by (instance) (node_load1))")
             .first()
             .is_some_and(|r| r["value"][1] == "10")

@@ -1,9 +1,9 @@
 //! An agent that was killed between the broker's answer and saving its certificate had spent its token.
 
 use crate::access::support::TestStrobe;
-use crate::logs::harness::{LogAgent, wait_for};
+use crate::logs::harness::LogAgent;
 use std::fs;
-use strobe_tests::{Folder, pause};
+use strobe_tests::{Folder, pause, wait};
 
 #[test]
 fn a_single_broker_accepts_a_repeat_from_the_same_key() {
@@ -26,7 +26,7 @@ fn check(strobe: &TestStrobe) {
     let file = |name: &str| folder.path().join("web/state").join(name);
     let fail_with = |agent: &mut LogAgent, text: &str| {
         agent.program.start();
-        wait_for("the agent gives up", || !agent.program.process().is_running());
+        wait("the agent gives up", || !agent.program.process().is_running());
         assert!(agent.program.output().lines().last().unwrap().contains(text));
     };
 
@@ -41,11 +41,11 @@ fn check(strobe: &TestStrobe) {
 
     fs::write(file("enrolment.pem"), &request).unwrap();
     agent.program.start();
-    wait_for("the host is listed", || strobe.owner("GET", "hosts", &[]).text.contains("fresh"));
+    wait("the host is listed", || strobe.owner("GET", "hosts", &[]).text.contains("fresh"));
     assert!(!file("enrolment.pem").exists());
     agent.program.stop();
 
-    wait_for("it is revoked", || strobe.command(&["hosts", "revoke", "web"]).is_ok());
+    wait("it is revoked", || strobe.command(&["hosts", "revoke", "web"]).is_ok());
     fs::remove_file(file("identity.pem")).unwrap();
     fs::write(file("enrolment.pem"), &request).unwrap();
     fail_with(&mut agent, "token");

@@ -16,7 +16,7 @@ fn a_command_says_that_the_broker_hangs() {
     let url = format!("http://{address}");
     let whom = [["--dir", dir.text()], ["--url", &url]];
     let ask = |whom: [&str; 2]| run("strobe", &["query", "1", whom[0], whom[1]]);
-    wait("it answers", 20, || whom.iter().all(|whom| ask(*whom).0));
+    wait("it answers", || whom.iter().all(|whom| ask(*whom).0));
     up.signal(Signal::SIGSTOP);
     let begun = now();
     let said = std::thread::scope(|scope| {
@@ -30,7 +30,7 @@ fn a_command_says_that_the_broker_hangs() {
         assert!(!said.0 && wanted.iter().all(|part| said.2.contains(part)), "{said:?}");
     }
     assert!(took < Duration::from_secs(10), "{took:?}");
-    wait("it goes on", 20, || ask(whom[0]).0);
+    wait("it goes on", || ask(whom[0]).0);
     assert!(up.terminate(), "SIGTERM ends it well");
 }
 
@@ -39,13 +39,13 @@ fn a_command_says_that_the_broker_hangs() {
 fn an_agent_of_a_single_broker_notices_that_it_is_silent() {
     let mut cluster = Cluster::alone("silent");
     let agents = Agents::start(&cluster, 2);
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     // Until they rest: then they look least often.
     strobe_tests::pause(6_000);
     for death in [Signal::SIGSTOP, Signal::SIGKILL] {
         cluster.signal(0, death);
         let begun = now();
-        wait("they notice it", 10, || agents.streaming() == 0);
+        wait("they notice it", || agents.streaming() == 0);
         let took = begun.elapsed();
         println!("{death}: noticed after {took:?}");
         // Five seconds, and some for a machine that is busy with other tests.
@@ -57,7 +57,7 @@ fn an_agent_of_a_single_broker_notices_that_it_is_silent() {
                 cluster.restart(0);
             }
         }
-        agents.wait_until_all_are_heard(30);
+        agents.wait_until_all_are_heard();
     }
     drop(agents.stop());
     cluster.stop();
@@ -79,29 +79,30 @@ fn a_dashboard_knows_who_was_drained() {
     };
     let ready = |address: &str| http_get(address, "/-/ready").is_ok_and(|said| said.0 == 200);
     let (mut viz, address) = start(&["--token", token.trim()]);
-    wait("it is connected", 10, || ready(&address));
+    wait("it is connected", || ready(&address));
     let (ok, _, why) = run("strobe", &["cluster", "drain", "3", "--dir", &cluster.dir(0)]);
     assert!(ok, "{why}");
-    wait("broker 3 has left", 30, || {
-        !cluster.status(0).members.iter().any(|member| member.id == 3)
-    });
+    wait("broker 3 has left", || !cluster.status(0).members.iter().any(|member| member.id == 3));
     let kept = || std::fs::read_to_string(dir.path().join("viz.brokers")).unwrap_or_default();
-    wait("it knows who is there", 40, || {
+    wait("it knows who is there", || {
         let (known, members) = (kept(), [0, 1].map(|at| cluster.address(at).to_owned()));
         let known: Vec<&str> = known.lines().skip(1).collect();
         known.len() == 2 && members.iter().all(|member| known.contains(&member.as_str()))
     });
     cluster.kill(2);
-    wait("it goes on with another one", 5, || ready(&address));
+    let took = wait("it goes on with another one", || ready(&address));
+    assert!(took < 5.0, "it waited for who was drained: {took}");
     assert!(viz.terminate(), "SIGTERM ends it well");
 
     let (mut viz, address) = start(&[]);
-    let took = wait("it is connected at once", 5, || ready(&address));
+    let took = wait("it is connected at once", || ready(&address));
     println!("connected after {took:.2} s");
     assert!(took < 1.5, "it waited for who was drained: {took}");
     // And if the one that it is at dies, it is with the last one soon.
     cluster.kill(0);
-    wait("it says so, or is elsewhere", 6, || !ready(&address));
-    wait("it is elsewhere", 6, || ready(&address));
+    let took = wait("it says so, or is elsewhere", || !ready(&address));
+    assert!(took < 6.0, "it noticed after {took} s");
+    let took = wait("it is elsewhere", || ready(&address));
+    assert!(took < 6.0, "it moved after {took} s");
     assert!(viz.terminate(), "SIGTERM ends it well");
 }

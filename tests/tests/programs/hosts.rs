@@ -71,20 +71,20 @@ fn a_machine_without_an_agent_is_checked_and_three_strikes_are_told() {
         "broker.check_interval=1s",
         "broker.check_timeout=500ms",
     ]);
-    wait("both checks are up", 20, || {
+    wait("both checks are up", || {
         site.check("there", &tcp) == "up" && site.check("there", &quic) == "up"
     });
     assert_eq!(site.machine("there")["state"], "known");
     assert_eq!(site.machine("there")["source"], "static");
     drop(listener);
-    wait("the closed port is down", 20, || site.check("there", &tcp) == "down");
+    wait("the closed port is down", || site.check("there", &tcp) == "down");
     assert_eq!(site.check("there", &quic), "up");
     let up = query(&site.viz, &format!("strobe_check_up{{instance=\"there\",check=\"{tcp}\"}}"));
     assert_eq!(up[0]["value"][1], "0");
     let (_, metrics) = http_get(&site.viz, "/metrics").unwrap();
     assert!(metrics.contains("strobe_broker_checks_down 1\n"), "{metrics}");
     let again = TcpListener::bind(address).unwrap();
-    wait("it is up again", 20, || site.check("there", &tcp) == "up");
+    wait("it is up again", || site.check("there", &tcp) == "up");
     drop(again);
     assert!(strobe.terminate());
 }
@@ -110,7 +110,7 @@ fn what_an_operator_says_of_a_machine_is_kept() {
     let listed = site.hosts(&["--group", "db", "--tag", "eu"]).unwrap();
     assert!(listed.contains("db1") && !listed.contains("web1"), "{listed}");
     site.hosts(&["retire", "web1"]).unwrap();
-    wait("what is known of it is a series", 20, || {
+    wait("what is known of it is a series", || {
         let told = query(&site.viz, "strobe_target_info");
         told.len() == 1 && told[0]["metric"]["group"] == "db" && told[0]["metric"]["tags"] == "eu"
     });
@@ -150,7 +150,7 @@ fn what_an_operator_says_of_a_machine_is_kept() {
     let own = site.dir.path().join("agent").display().to_string();
     let args = ["--dir", &own, "--broker", &site.broker, "--token", token.trim()];
     let mut agent = Process::start("strobe-agent", &[&args[..], &["--instance", "new1"]].concat());
-    wait("its agent is there", 20, || site.machine("new1")["state"] == "fresh");
+    wait("its agent is there", || site.machine("new1")["state"] == "fresh");
     assert_eq!(site.machine("new1")["tags"][0], "cloud");
     let (status, _) = http_post(&site.viz, path, &form).unwrap();
     assert_eq!(status, 403, "the token is used up");
@@ -158,7 +158,7 @@ fn what_an_operator_says_of_a_machine_is_kept() {
     site.hosts(&["retire", "new1"]).unwrap();
     assert_eq!(site.machine("new1")["state"], "retired");
     let mut agent = Process::start("strobe-agent", &[&args[..], &["--instance", "new1"]].concat());
-    wait("who sends again is in use again", 20, || site.machine("new1")["state"] == "fresh");
+    wait("who sends again is in use again", || site.machine("new1")["state"] == "fresh");
     assert!(agent.terminate() && strobe.terminate());
 }
 
@@ -169,12 +169,12 @@ fn an_agent_that_announces_itself_is_found() {
     let listen = free_address();
     let args = ["--announce", "127.0.0.1", "--listen", &listen, "--instance", "here1.example"];
     let mut agent = Process::start("strobe-agent", &[&args[..], &["--dir", &own]].concat());
-    wait("it serves", 10, || http_get(&listen, "/metrics").is_ok());
+    wait("it serves", || http_get(&listen, "/metrics").is_ok());
     let mut strobe = site.start(&[
         "broker.discover_mdns=_strobe-agent._tcp.local",
         "broker.discover_mdns_interface=127.0.0.1",
     ]);
-    wait("it is found", 20, || site.machine("here1")["state"] == "known");
+    wait("it is found", || site.machine("here1")["state"] == "known");
     assert_eq!(site.machine("here1")["address"], "127.0.0.1");
     assert_eq!(site.machine("here1")["source"], "mdns");
     assert!(strobe.terminate());

@@ -62,16 +62,16 @@ fn scraped(viz: &str, exporter_at: &str) {
     let by = query(viz, "count by (instance) (node_load1)");
     assert_eq!(by.len(), 2, "two instances of one series: {by:?}");
     let (host, guest) = ("up{instance=\"watched\"}", format!("up{{instance=\"{exporter_at}\"}}"));
-    wait("each has its own", 20, || (query(viz, host).len(), query(viz, &guest).len()) == (1, 1));
+    wait("each has its own", || (query(viz, host).len(), query(viz, &guest).len()) == (1, 1));
 }
 
 fn commands(viz: &str) {
-    wait("commands are read", 20, || value(viz, "from_exec{instance=\"watched\"}") == Some(7.0));
-    wait("a plugin is read", 20, || {
+    wait("commands are read", || value(viz, "from_exec{instance=\"watched\"}") == Some(7.0));
+    wait("a plugin is read", || {
         let used = value(viz, "strobe_exec_value{command=\"disk\",label=\"used\",unit=\"%\"}");
         used == Some(12.0) && value(viz, "strobe_exec_status{command=\"disk\"}") == Some(1.0)
     });
-    wait("a command that hangs is told", 20, || {
+    wait("a command that hangs is told", || {
         value(viz, "strobe_exec_up{command=\"hang\"}") == Some(0.0)
     });
     assert!(query(viz, "a{instance=\"watched\"}").is_empty(), "half a reading is none");
@@ -80,7 +80,7 @@ fn commands(viz: &str) {
 fn statsd(viz: &str, address: &str, door: &str) {
     let udp = UdpSocket::bind("127.0.0.1:0").expect("loopback");
     let unix = UnixDatagram::unbound().expect("a socket");
-    wait("StatsD is heard", 20, || {
+    wait("StatsD is heard", || {
         udp.send_to(b"web.hits:2|c|#env:prod\nweb.time:300|ms\nbroken", address).expect("loopback");
         let sent = unix.send_to(b"depth:5|g\ndepth:-1|g", door);
         let hits = value(viz, "web_hits{env=\"prod\",instance=\"watched\"}");
@@ -94,7 +94,7 @@ fn statsd(viz: &str, address: &str, door: &str) {
 fn pushed_and_collected(viz: &str, address: &str, socket: &str) {
     let at_ms = now_ms();
     assert_eq!(write_remotely(address, at_ms), "HTTP/1.1 204");
-    wait("what was pushed is there", 20, || {
+    wait("what was pushed is there", || {
         let all = query(viz, "pushed{instance=\"far:1\",job=\"app\"}[1m]");
         let [one] = &all[..] else { return false };
         let times: Vec<_> = one["values"].as_array().into_iter().flatten().collect();
@@ -105,7 +105,7 @@ fn pushed_and_collected(viz: &str, address: &str, socket: &str) {
     collector
         .write_all(b"mine{job=\"batch\",a=\"1\"} 3\nmine{a=\"2\"} 4\n# EOF\n")
         .expect("it reads");
-    wait("a collector is heard", 20, || {
+    wait("a collector is heard", || {
         value(viz, "mine{job=\"batch\",instance=\"watched\"}") == Some(3.0)
     });
     assert_eq!(value(viz, "mine{job=\"node\",a=\"2\"}"), Some(4.0));
@@ -162,20 +162,20 @@ fn every_input_is_stored_with_labels_of_its_own() {
             &socket,
         ],
     );
-    wait("the host is there", 20, || !query(&viz, "node_load1{job=\"node\"}").is_empty());
+    wait("the host is there", || !query(&viz, "node_load1{job=\"node\"}").is_empty());
 
     let web = format!("job=\"web\",instance=\"{exporter_at}\",site=\"b\"");
-    wait("the exporter is up", 20, || value(&viz, &format!("up{{{web}}}")) == Some(1.0));
+    wait("the exporter is up", || value(&viz, &format!("up{{{web}}}")) == Some(1.0));
     scraped(&viz, &exporter_at);
     commands(&viz);
     statsd(&viz, &statsd_at, &door);
     pushed_and_collected(&viz, &write_at, &socket);
 
     drop(exporter);
-    wait("the exporter is down", 20, || value(&viz, &format!("up{{{web}}}")) == Some(0.0));
-    wait("its series have ended", 10, || query(&viz, "node_load1{job=\"web\"}").is_empty());
+    wait("the exporter is down", || value(&viz, &format!("up{{{web}}}")) == Some(0.0));
+    wait("its series have ended", || query(&viz, "node_load1{job=\"web\"}").is_empty());
     assert_eq!(query(&viz, "node_load1{job=\"node\"}").len(), 1);
-    wait("what was refused is told", 40, || {
+    wait("what was refused is told", || {
         let bad = value(&viz, "strobe_input_refused_total{input=\"statsd\",why=\"malformed\"}");
         let failed = value(&viz, "strobe_input_refused_total{input=\"exec/hang\",why=\"failed\"}");
         bad.is_some_and(|bad| 1.0 <= bad) && failed.is_some_and(|failed| 5.0 <= failed)
@@ -183,7 +183,7 @@ fn every_input_is_stored_with_labels_of_its_own() {
     let left = processes(&nap);
     assert!(left <= 2, "{left} of a command's processes outlived it");
     assert!(agent.terminate() && strobe.terminate(), "SIGTERM ends both well");
-    wait("nothing is left of the commands", 5, || processes(&nap) == 0);
+    wait("nothing is left of the commands", || processes(&nap) == 0);
 }
 
 /// A broker with its API, and an agent that runs with a configuration file.
@@ -208,18 +208,18 @@ impl WatchedHost {
         std::fs::write(&file, config).expect("writable");
         let args = ["--config", &file, "--dir", &own, "--broker", &broker, "--token", token.trim()];
         let agent = Process::start("strobe-agent", &args);
-        wait("the host is there", 60, || !query(&viz, "node_load1").is_empty());
+        wait("the host is there", || !query(&viz, "node_load1").is_empty());
         Self { viz, _processes: [agent, strobe], _dir: dir }
     }
 
     fn wait_for(&self, expression: &str, wanted: f64) {
-        wait(expression, 60, || value(&self.viz, expression) == Some(wanted));
+        wait(expression, || value(&self.viz, expression) == Some(wanted));
     }
 
     /// Returns the times in ms of all samples of the only series that `selector` matches.
     fn times_ms(&self, selector: &str) -> Vec<f64> {
         let range = format!("{selector}[7d]");
-        wait(&range, 60, || !query(&self.viz, &range).is_empty());
+        wait(&range, || !query(&self.viz, &range).is_empty());
         let all = query(&self.viz, &range);
         let samples = all[0]["values"].as_array().into_iter().flatten();
         samples.filter_map(|sample| Some((sample[0].as_f64()? * 1000.0).round())).collect()
@@ -312,7 +312,7 @@ fn timestamps_reach_the_store() {
             "agent.scrape.t = 'http://{target} interval=1s'\nagent.inputs.remote_write = '{write_at}'"
         ),
     );
-    wait("the series has gone from the target", 60, || value(&host.viz, "scrapes") >= Some(6.0));
+    wait("the series has gone from the target", || value(&host.viz, "scrapes") >= Some(6.0));
 
     assert_eq!(host.times_ms("recent"), [recent as f64]);
     assert_eq!(value(&host.viz, "recent"), Some(1.0));
@@ -333,7 +333,7 @@ fn statsd_counters_are_kept_apart_and_increase_from_zero() {
     let host = WatchedHost::start("inputs-statsd", &config);
     let udp = UdpSocket::bind("127.0.0.1:0").expect("loopback");
     let send = |lines: &str| udp.send_to(lines.as_bytes(), &address).expect("loopback");
-    wait("StatsD is received", 60, || send("ready:1|g") > 0 && value(&host.viz, "ready").is_some());
+    wait("StatsD is received", || send("ready:1|g") > 0 && value(&host.viz, "ready").is_some());
 
     send("jobs.Mail::Send:1|c\njobs.Mail::Bounce:5|c\njobs_Mail::Send:100|c");
     host.wait_for("round(increase(jobs_Mail::Send[1h]))", 1.0);
@@ -359,7 +359,7 @@ fn labels_and_text_files_are_stored_as_they_are_written() {
         ("text/plain;version=1.0.0;escaping=allow-utf-8", "# TYPE \"a.b\" counter\n{\"a.b\"} 3\n"),
     ] {
         let request = format!("GET /metrics HTTP/1.1\r\nAccept: {accept}\r\n\r\n");
-        wait(accept, 60, || http(&listen, &request).is_ok_and(|(_, page)| page.contains(wanted)));
+        wait(accept, || http(&listen, &request).is_ok_and(|(_, page)| page.contains(wanted)));
     }
 }
 

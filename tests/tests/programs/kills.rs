@@ -43,6 +43,6 @@ fn what_was_acknowledged_survives_every_kill() {
 fn start(folder: &Folder, address: &str) -> Process {
     let args = ["up", "--no-agent", "--listen", address, "--broker-listen", "127.0.0.1:0", "--dir"];
     let server = Process::start("strobe", &[&args[..], &[folder.text()]].concat());
-    wait("it is ready", 60, || matches!(http_get(address, "/-/ready"), Ok((200, _))));
+    wait("it is ready", || matches!(http_get(address, "/-/ready"), Ok((200, _))));
     server
 }

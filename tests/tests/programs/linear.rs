@@ -31,7 +31,7 @@ fn the_configuration_is_one_register_whoever_is_killed() {
             println!("broker {} was killed and led: another one led after {took:?}", leader + 1);
             pause(1_000);
             cluster.restart(leader);
-            cluster.wait_until_balanced(60);
+            cluster.wait_until_balanced();
         }
         done.store(true, Ordering::Release);
     });
@@ -124,5 +124,5 @@ fn ask(dir: &str, what: &str, query: String, body: String) -> Option<ApiResponse
     let (method, path) = ("POST".to_owned(), format!("/api/strobe/v1/{what}"));
     let request =
         ApiRequest { method, path, query, body: body.into_bytes(), ..ApiRequest::default() };
-    control::ask(dir.as_ref(), request, Duration::from_secs(20)).ok()
+    control::ask(dir.as_ref(), request, strobe_tests::WAIT_LIMIT).ok()
 }

@@ -19,7 +19,7 @@ impl Site {
         let args = ["up", "--no-agent", "--dir", self.dir.text(), "--listen", &self.viz];
         let process =
             Process::start("strobe", &[&args[..], &["--broker-listen", &self.broker]].concat());
-        wait("the broker is ready", 30, || {
+        wait("the broker is ready", || {
             http_get(&self.viz, "/-/ready").is_ok_and(|(status, _)| status == 200)
         });
         process
@@ -59,10 +59,10 @@ fn a_host_that_dies_is_down_and_one_out_of_use_is_gone() {
     let mut strobe = site.start();
     let (mut a, _b) = (site.agent("a", &[]), site.agent("b", &[]));
     let up = "up{job=\"node\"} == 1";
-    wait("both are up", 30, || site.instances(up) == ["a", "b"]);
+    wait("both are up", || site.instances(up) == ["a", "b"]);
 
     a.kill();
-    let seconds = wait("one is down", 30, || site.instances("up == 0") == ["a"]);
+    let seconds = wait("one is down", || site.instances("up == 0") == ["a"]);
     println!("down {seconds:.1} s after the kill");
     assert_eq!(site.instances(up), ["b"]);
     assert_eq!(site.instances("node_load1"), ["b"], "what it told last is not answered any more");
@@ -70,7 +70,7 @@ fn a_host_that_dies_is_down_and_one_out_of_use_is_gone() {
     // Whoever was away does not know who is alive, and says nothing until it does.
     assert!(strobe.terminate(), "SIGTERM ends it well");
     let _strobe = site.start();
-    wait("the other one is heard again", 60, || {
+    wait("the other one is heard again", || {
         !site
             .instances("node_load1{instance=\"b\"} and time() - timestamp(node_load1) < 3")
             .is_empty()
@@ -79,7 +79,7 @@ fn a_host_that_dies_is_down_and_one_out_of_use_is_gone() {
     assert_eq!(site.instances("min_over_time(up[10m]) == 1"), ["b"], "no false 0");
 
     site.command(&["hosts", "revoke", "a"]);
-    wait("it is no host any more", 10, || site.instances("up") == ["b"]);
+    wait("it is no host any more", || site.instances("up") == ["b"]);
 }
 
 /// What had ended was answered for five minutes more.
@@ -102,9 +102,9 @@ fn what_a_host_does_not_have_any_more_is_not_answered() {
             None => format!("{before}{line}"),
         };
         std::fs::write(&path, with).unwrap();
-        wait(name, 30, || site.instances(name).contains(&"a".to_owned()));
+        wait(name, || site.instances(name).contains(&"a".to_owned()));
         std::fs::write(&path, before).unwrap();
-        let seconds = wait(name, 30, || site.instances(name).is_empty());
+        let seconds = wait(name, || site.instances(name).is_empty());
         println!("{name}: gone after {seconds:.1} s");
     }
 
@@ -113,9 +113,9 @@ fn what_a_host_does_not_have_any_more_is_not_answered() {
     let (_, rest) = own.split_once(' ').unwrap();
     std::fs::create_dir(proc.join("4242")).unwrap();
     std::fs::write(proc.join("4242/stat"), format!("4242 {rest}")).unwrap();
-    wait(process, 60, || !site.instances(process).is_empty());
+    wait(process, || !site.instances(process).is_empty());
     std::fs::remove_dir_all(proc.join("4242")).unwrap();
-    let seconds = wait(process, 30, || site.instances(process).is_empty());
+    let seconds = wait(process, || site.instances(process).is_empty());
     println!("{process}: gone after {seconds:.1} s");
 }
 
@@ -126,14 +126,14 @@ fn a_host_that_changes_its_broker_stays_up() {
     let agents = Agents::start(&cluster, 6);
     let ups =
         |cluster: &Cluster, expression: &str| cluster.query(0, expression).0.into_keys().count();
-    wait("all are up", 60, || ups(&cluster, "up == 1") == 6);
+    wait("all are up", || ups(&cluster, "up == 1") == 6);
 
     cluster.kill(2);
-    agents.wait_until_all_are_heard(30);
-    wait("those that went are told of by others", 60, || ups(&cluster, "up == 1") == 6);
+    agents.wait_until_all_are_heard();
+    wait("those that went are told of by others", || ups(&cluster, "up == 1") == 6);
     cluster.restart(2);
-    cluster.wait_until_balanced(60);
-    agents.wait_until_all_are_heard(30);
+    cluster.wait_until_balanced();
+    agents.wait_until_all_are_heard();
 
     // As long as it takes to take somebody for dead who does not come, and to tell everybody once more.
     pause(32_000);
@@ -143,5 +143,5 @@ fn a_host_that_changes_its_broker_stays_up() {
     assert!(often.values().all(|count| *count <= 3), "told by more than one: {often:?}");
 
     agents.stop();
-    wait("all are down", 30, || ups(&cluster, "up == 0") == 6);
+    wait("all are down", || ups(&cluster, "up == 0") == 6);
 }

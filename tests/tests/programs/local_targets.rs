@@ -1,10 +1,10 @@
 //! Two hosts with the same inputs. Their series used to be mixed, without a warning.
 
 use crate::access::client::{HttpClient, now_ms};
-use crate::logs::harness::{Server, wait_for};
+use crate::logs::harness::Server;
 use serde_json::json;
 use strobe_store::RemoteSeries;
-use strobe_tests::{Folder, escape};
+use strobe_tests::{Folder, escape, wait};
 use strobe_wire::schema::Labels;
 
 #[test]
@@ -23,7 +23,7 @@ fn local_targets_are_told_apart_and_other_clashes_are_reported() {
     let ask = |query: &str| {
         HttpClient::new(&server.http).json(&format!("/api/v1/query?query={}", escape(query)))
     };
-    wait_for("the clash is reported", || {
+    wait("the clash is reported", || {
         ["count(clash)", "rate(clash[1m])"]
             .iter()
             .all(|it| ask(it)["warnings"].to_string().contains("two senders"))
@@ -34,7 +34,7 @@ fn local_targets_are_told_apart_and_other_clashes_are_reported() {
         r#"jobs{instance="localhost:80""#,
     ] {
         let query = format!(r#"count({selector}, agent_host=~"a|b"}})"#);
-        wait_for(&query, || server.metric(&query) == Some(2));
+        wait(&query, || server.metric(&query) == Some(2));
         assert!(ask(&query)["warnings"].is_null());
     }
 

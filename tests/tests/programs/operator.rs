@@ -18,7 +18,7 @@ fn ask(cluster: &Cluster, at: usize, args: &[&str]) -> (bool, String) {
 #[test]
 fn a_broker_that_is_meant_has_to_be_there() {
     let mut cluster = Cluster::start("operator", 3);
-    cluster.wait_until_balanced(60);
+    cluster.wait_until_balanced();
     let commands: [&[&str]; 4] =
         [&["transfer-leader", "9"], &["move", "7", "9"], &["drain", "9"], &["remove", "9"]];
     for args in commands {
@@ -29,13 +29,13 @@ fn a_broker_that_is_meant_has_to_be_there() {
     let join = format!("strobe cluster join {} --token strobe1.", cluster.address(1));
     assert!(ok && said.contains(&join) && said.contains("within 90 min"), "{said}");
 
-    wait("the copies are complete", 60, || {
+    wait("the copies are complete", || {
         are_settled(&cluster.get(0, "/api/strobe/v1/cluster", ""), 3)
     });
     let gone = (cluster.leader() + 1) % 3;
     let (leader, id) = (cluster.leader(), (gone + 1).to_string());
     cluster.kill(gone);
-    wait("it is missed", 20, || ask(&cluster, leader, &["doctor"]).1.contains("unreachable"));
+    wait("it is missed", || ask(&cluster, leader, &["doctor"]).1.contains("unreachable"));
     for args in [&["transfer-leader", &id][..], &["move", "7", &id], &["drain", &id]] {
         let (ok, said) = ask(&cluster, leader, args);
         assert!(!ok && said.contains("is unreachable"), "{said}");
@@ -49,7 +49,7 @@ fn a_broker_that_is_meant_has_to_be_there() {
         let (ok, said) = ask(&cluster, gone, &["doctor"]);
         !ok && said.contains("not-a-member") && !said.contains("no-leader")
     };
-    wait("it knows that it is no member", 20, left);
+    wait("it knows that it is no member", left);
     let (ok, said) = ask(&cluster, gone, &["status"]);
     assert!(ok && said.contains("no longer a member"), "{said}");
     let (ok, said) = ask(&cluster, gone, &["move", "7", "1"]);
@@ -62,7 +62,7 @@ fn a_broker_that_is_meant_has_to_be_there() {
     let rest = 3 - gone - leader;
     cluster.kill(rest);
     let old = || ask(&cluster, leader, &["status"]).1.contains("No known leader");
-    wait("what is shown is called old", 20, old);
+    wait("what is shown is called old", old);
     cluster.kill(leader);
 }
 
@@ -81,7 +81,7 @@ fn brokers_miss_each_other_as_soon_as_they_are_told_to() {
         assert!(!missed(), "after {:?}", stopped.elapsed());
         pause(200);
     }
-    wait("it is missed", 20, missed);
+    wait("it is missed", missed);
     println!("missed after {:?}", stopped.elapsed());
     assert!(Duration::from_secs(4) < stopped.elapsed(), "{:?}", stopped.elapsed());
 }

@@ -34,7 +34,7 @@ fn three_brokers_on_one_machine() {
         assert_eq!(status, 200, "{body}");
         serde_json::from_str(&body).expect("JSON")
     };
-    wait("three brokers and three hosts are well", 30, || {
+    wait("three brokers and three hosts are well", || {
         let seen = overview();
         let members = seen["members"].as_array().expect("a list").clone();
         let fresh: u64 = members.iter().filter_map(|m| m["hosts"]["fresh"].as_u64()).sum();

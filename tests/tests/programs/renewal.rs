@@ -7,7 +7,7 @@ fn up(dir: &str, viz: &str, broker: &str) -> Process {
     let life = ["--set", "broker.certificate_life=6s"];
     let args = ["up", "--dir", dir, "--listen", viz, "--broker-listen", broker, "--no-agent"];
     let strobe = Process::start("strobe", &[&args[..], &life].concat());
-    wait("the broker is ready", 10, || {
+    wait("the broker is ready", || {
         http_get(viz, "/-/ready").is_ok_and(|(status, _)| status == 200)
     });
     strobe
@@ -39,7 +39,7 @@ fn certificates_change_under_load_after_an_absence_and_over_a_kill() {
     let mut agent =
         Process::start("strobe-agent", &[&args[..], &["--token", token.trim()]].concat());
 
-    wait("its certificate is renewed", 30, || {
+    wait("its certificate is renewed", || {
         2.0 <= metric(&viz, "strobe_broker_certificates_renewed_total")
     });
     let seen = times(&viz);
@@ -52,13 +52,13 @@ fn certificates_change_under_load_after_an_absence_and_over_a_kill() {
     pause(7_100);
     let before = times(&viz).len();
     let mut agent = Process::start("strobe-agent", &args);
-    wait("it is back", 10, || before < times(&viz).len());
+    wait("it is back", || before < times(&viz).len());
 
     // The broker is killed: its next life says at once that it knows no connections.
     strobe.kill();
     let mut strobe = up(dir.text(), &viz, &broker);
     let before = times(&viz).len();
-    let took = wait("it is found again", 30, || before < times(&viz).len());
+    let took = wait("it is found again", || before < times(&viz).len());
     assert!(took < 10.0, "{took} s: the agent waited for the silence");
     assert!(agent.terminate() && strobe.terminate(), "both stop well");
 }

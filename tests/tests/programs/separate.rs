@@ -57,7 +57,7 @@ fn three_processes_are_one_strobe() {
     let mut viz = fleet.start("strobe-viz", "viz", &["--listen", "127.0.0.1:0"]);
     let line = viz.line();
     let address = line.trim().split("http://").nth(1).expect("it says where it is").to_owned();
-    wait("the host is there", 20, || !query(&address, "node_load1").is_empty());
+    wait("the host is there", || !query(&address, "node_load1").is_empty());
     let (status, hosts) = http_get(&address, "/api/strobe/v1/hosts").expect("the API answers");
     assert!(status == 200 && hosts.contains("\"state\":\"fresh\""), "{status}: {hosts}");
     let (status, metrics) = http_get(&address, "/metrics").expect("the metrics answer");
@@ -83,7 +83,7 @@ fn long_requests_are_answered_together_and_apart() {
     let _up = Process::start("strobe", &[&args[..], &["--dir", folder.text()]].concat());
 
     for address in [together, apart] {
-        wait("it is ready", 30, || matches!(http_get(&address, "/-/ready"), Ok((200, _))));
+        wait("it is ready", || matches!(http_get(&address, "/-/ready"), Ok((200, _))));
         let mut writer = LedgerWriter::new("long", 500);
         for _ in 0..5 {
             assert!(writer.send(&address), "{address} takes 500 series at once");
@@ -115,7 +115,7 @@ fn the_broker_learns_who_asks_together_and_apart() {
     let _up = Process::start("strobe", &[&args[..], &["--dir", folder.text()]].concat());
 
     for address in [together, apart] {
-        wait("it is ready", 30, || matches!(http_get(&address, "/-/ready"), Ok((200, _))));
+        wait("it is ready", || matches!(http_get(&address, "/-/ready"), Ok((200, _))));
 
         // One after the other, so that a header of the request before would show.
         for header in ["Authorization", "Cookie", "X-Forwarded-For"] {
@@ -147,13 +147,13 @@ fn a_dashboard_outlives_its_broker() {
     let line = viz.line();
     let address = line.trim().split("http://").nth(1).expect("it says where it is").to_owned();
     let ready = |wanted| http_get(&address, "/-/ready").is_ok_and(|(status, _)| status == wanted);
-    wait("it is connected", 10, || ready(200));
+    wait("it is connected", || ready(200));
     broker.kill();
-    wait("it says that the broker is gone", 30, || ready(503));
+    wait("it says that the broker is gone", || ready(503));
     let (status, why) = http_get(&address, "/api/v1/query?query=up").expect("it answers");
     assert!(status == 503 && why.contains("not connected"), "{status}: {why}");
     let _broker = Process::start("strobe-broker", &args);
-    wait("it is connected again", 30, || ready(200));
+    wait("it is connected again", || ready(200));
 }
 
 /// A token and an identity are of one fleet: another one's broker is named as what it is, and its own
@@ -185,7 +185,7 @@ fn a_dashboard_of_another_fleet_says_so() {
     };
     let mut viz = Process::start("strobe-viz", &args);
     let ask = ready(&mut viz);
-    wait("it says whose broker it is not", 10, || {
+    wait("it says whose broker it is not", || {
         let (status, why) = ask();
         let wanted = [&theirs.address, "not signed by this fleet's CA", "--token"];
         status == 503 && wanted.iter().all(|part| why.contains(part))
@@ -195,7 +195,7 @@ fn a_dashboard_of_another_fleet_says_so() {
     let mut viz =
         Process::start("strobe-viz", &[&args[..], &["--token", &theirs.token()]].concat());
     let ask = ready(&mut viz);
-    wait("it is in the other fleet", 10, || ask().0 == 200);
+    wait("it is in the other fleet", || ask().0 == 200);
     assert!(viz.terminate() && identity() != before, "SIGTERM ends it well");
 }
 
@@ -206,7 +206,7 @@ fn a_token_moves_an_agent_to_another_fleet() {
     let (ours, theirs) = (Fleet::new("left"), Fleet::new("joined"));
     let identity = || std::fs::read(ours.dir.path().join("agent/identity.pem")).ok();
     let mut agent = ours.start("strobe-agent", "agent", &[]);
-    wait("it is enrolled", 10, || identity().is_some());
+    wait("it is enrolled", || identity().is_some());
     assert!(agent.terminate(), "SIGTERM ends it well");
     let before = identity();
     let own = ours.folder("agent");
@@ -218,7 +218,7 @@ fn a_token_moves_an_agent_to_another_fleet() {
     pause(2_500);
     assert!(agent.terminate() && identity() == before, "it is of its own fleet still");
     let mut agent = at_theirs(theirs.token());
-    wait("it is in the other fleet", 10, || identity() != before);
+    wait("it is in the other fleet", || identity() != before);
     assert!(agent.terminate(), "SIGTERM ends it well");
 }
 
@@ -247,8 +247,8 @@ fn one_directory_serves_a_broker_an_agent_and_a_dashboard() {
         let mut viz = Process::start_with("strobe-viz", &env, &viz);
         let line = viz.line();
         let at = line.trim().split("http://").nth(1).expect("it says where it is").to_owned();
-        wait("the host is seen", 20, || !query(&at, "node_load1").is_empty());
-        wait("it is fresh", 20, || {
+        wait("the host is seen", || !query(&at, "node_load1").is_empty());
+        wait("it is fresh", || {
             http_get(&at, "/api/strobe/v1/hosts").is_ok_and(|(_, hosts)| hosts.contains("fresh"))
         });
         // A second of the same program would be the same host twice.

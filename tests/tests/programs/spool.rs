@@ -9,7 +9,7 @@ use strobe_wire::message::ApiRequest;
 fn metrics(dir: &str) -> Option<String> {
     let (path, method) = ("/metrics".to_owned(), "GET".to_owned());
     let request = ApiRequest { method, path, ..ApiRequest::default() };
-    let answer = control::ask(dir.as_ref(), request, Duration::from_secs(5)).ok()?;
+    let answer = control::ask(dir.as_ref(), request, strobe_tests::WAIT_LIMIT).ok()?;
     (answer.status == 200).then(|| String::from_utf8_lossy(&answer.body).into_owned())
 }
 
@@ -43,16 +43,16 @@ fn a_broker_that_is_away_costs_no_frame_and_neither_does_a_restart_meanwhile() {
     let accepted =
         || metrics(&broker_dir).map_or(0, |m| sum(&m, "strobe_broker_frames_stored_total"));
     let mut agent = start_agent();
-    wait("frames come", 20, || 50 < accepted());
+    wait("frames come", || 50 < accepted());
     broker.kill();
     let spool = folder.path().join("agent/spool");
-    wait("frames wait on the disk", 30, || spool.exists());
+    wait("frames wait on the disk", || spool.exists());
     pause(4_000);
     assert!(agent.terminate(), "SIGTERM ends it well without a broker, too");
     let mut agent = start_agent();
     pause(6_000);
     let mut broker = start_broker();
-    wait("all of it was sent", 60, || !spool.exists());
+    wait("all of it was sent", || !spool.exists());
     let said = metrics(&broker_dir).expect("it answers");
     assert_eq!(sum(&said, "strobe_broker_frames_lost_total"), 0, "{said}");
     assert!(agent.terminate() && broker.terminate(), "SIGTERM ends both well");

@@ -79,10 +79,10 @@ fn every_routes_answer() {
 
     let mut strobe = Process::start("strobe", &[&args[..], &alerting].concat());
     assert!(strobe.line().contains("is ready"));
-    wait("a host is there", 20, || {
+    wait("a host is there", || {
         http_get(&http, "/api/v1/query?query=up").is_ok_and(|(_, body)| body.contains("\"value\""))
     });
-    wait("its rows are acknowledged", 20, || {
+    wait("its rows are acknowledged", || {
         let cluster = http_get(&http, "/api/strobe/v1/cluster");
         cluster.is_ok_and(|(_, body)| !body.contains("\"ack_ms_p99\":null"))
     });
@@ -116,7 +116,7 @@ fn every_routes_answer() {
 /// An empty list would not show the form of its entries.
 fn fill_alerting_lists(http: &str) {
     for list in ["/api/v1/alerts", "/api/strobe/v1/channels/log"] {
-        wait(list, 60, || http_get(http, list).is_ok_and(|(_, body)| body.contains("Always")));
+        wait(list, || http_get(http, list).is_ok_and(|(_, body)| body.contains("Always")));
     }
 
     for route in ["alerts/ack", "silences"] {
@@ -164,12 +164,12 @@ fn owner_session(folder: &Folder) -> String {
         writeln!(all, "{step}\n{status} {shown}").expect("a String");
 
         if *step == "cluster/init" {
-            wait("it has its shards", 20, || {
+            wait("it has its shards", || {
                 ask_owner(folder, "GET", "/api/strobe/v1/cluster/status", "")
                     .1
                     .contains("\"shards\":256")
             });
-            wait("it does the alerting again", 60, || {
+            wait("it does the alerting again", || {
                 ask_owner(folder, "GET", "/api/v1/alerts", "").1.contains("Always")
             });
         }
@@ -206,7 +206,8 @@ fn ask_owner(folder: &Folder, method: &str, url: &str, body: &str) -> (u16, Stri
     let (path, query) = url.split_once('?').unwrap_or((url, ""));
     let (method, path, query) = (method.into(), path.into(), query.into());
     let request = ApiRequest { method, path, query, body: body.into(), ..ApiRequest::default() };
-    let answer = control::ask(folder.path(), request, Duration::from_secs(60)).expect("it answers");
+    let answer =
+        control::ask(folder.path(), request, strobe_tests::WAIT_LIMIT).expect("it answers");
     (answer.status, String::from_utf8_lossy(&answer.body).into_owned())
 }
 

@@ -55,7 +55,7 @@ fn configured(cluster: &Cluster, at: usize) -> Vec<String> {
 fn assert_all_answer(cluster: &Cluster, when: &str) {
     for at in 0..3 {
         let (mut found, mut warnings) = Default::default();
-        wait(&format!("{when}: broker {} answers for all", at + 1), 30, || {
+        wait(&format!("{when}: broker {} answers for all", at + 1), || {
             (found, warnings) = cluster.query(at, "count_over_time(node_load1[3s])");
             found.len() == HOSTS + REAL && warnings.is_empty()
         });
@@ -67,7 +67,7 @@ fn a_cluster_is_upgraded_under_load() {
     let mut cluster = Cluster::start_previous("upgrade", 3);
     let agents = Agents::start(&cluster, HOSTS);
     let mut hosts = Hosts::start(&cluster, REAL);
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     assert_all_answer(&cluster, "of the version before");
     // It is the version before that they speak: none of this version's messages is said.
     assert_eq!(configured(&cluster, 0), Vec::<String>::new());
@@ -81,24 +81,24 @@ fn a_cluster_is_upgraded_under_load() {
         let of_round = watch.join().expect("the watch ends");
         println!("broker {} was upgraded: agents' gaps {of_round:?}", at + 1);
         gaps.extend(of_round);
-        cluster.wait_until_balanced(60);
-        agents.wait_until_all_are_heard(30);
+        cluster.wait_until_balanced();
+        agents.wait_until_all_are_heard();
         assert_all_answer(&cluster, &format!("{} of 3 are upgraded", at + 1));
     }
     let worst = gaps.iter().max().expect("agents were watched");
     assert!(*worst < std::time::Duration::from_secs(3), "an agent was not taken: {gaps:?}");
-    wait("alerting begins", 60, || {
+    wait("alerting begins", || {
         (0..3).any(|at| cluster.metric(at, "strobe_broker_alerting_active") == Some(1))
     });
     // Brokers and the agents in this process are of this version now, the others not yet.
     let newer: Vec<String> = (0..HOSTS).map(|number| format!("host{number}")).collect();
-    wait("agents of this version say what they run", 60, || configured(&cluster, 0) == newer);
+    wait("agents of this version say what they run", || configured(&cluster, 0) == newer);
     for number in 0..REAL {
         hosts.upgrade(number, cluster.address((number + 1) % 3));
         pause(1_000);
     }
-    wait("all agents say what they run", 60, || configured(&cluster, 1).len() == HOSTS + REAL);
-    agents.wait_until_all_are_heard(30);
+    wait("all agents say what they run", || configured(&cluster, 1).len() == HOSTS + REAL);
+    agents.wait_until_all_are_heard();
     let acknowledged = agents.stop();
     hosts.processes.iter_mut().for_each(|process| assert!(process.terminate()));
     cluster.stop();

@@ -5,7 +5,7 @@
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
-use strobe_test_support::{TestDir, wait};
+use strobe_test_support::{TestDir, WAIT_LIMIT, wait};
 
 use strobe_broker::Broker;
 use strobe_viz::backend::{BrokerBackend, CallerHandle};
@@ -32,7 +32,7 @@ fn viz(folder: &TestDir, backend: BrokerBackend) -> VizServer {
 
 fn get(addr: SocketAddr, path: &str) -> String {
     let mut stream = TcpStream::connect(addr).unwrap();
-    stream.set_read_timeout(Some(Duration::from_secs(10))).unwrap();
+    stream.set_read_timeout(Some(WAIT_LIMIT)).unwrap();
     write!(stream, "GET {path} HTTP/1.1\r\nHost: {addr}\r\nConnection: close\r\n\r\n").unwrap();
     let mut answer = String::new();
     stream.read_to_string(&mut answer).unwrap();
@@ -113,7 +113,7 @@ fn a_token_of_another_broker_is_no_secret_and_no_loop() {
     let address = broker.quic_addr().to_string();
     let settings = LinkSettings { broker: address, token: Some(foreign), dir };
     let (link, remote) = BrokerLink::start(settings).unwrap();
-    assert_eq!(link.enrolment(Duration::from_secs(20)), EnrolmentState::Refused);
+    assert_eq!(link.enrolment(WAIT_LIMIT), EnrolmentState::Refused);
     let viz = viz(&folder, BrokerBackend::Remote(remote));
     let ready = get(viz.addr(), "/-/ready");
     assert!(ready.contains("the token was not issued by the broker at this address"), "{ready}");
@@ -140,7 +140,7 @@ fn certificates_of_both_sides_change_every_second_and_no_call_is_lost() {
     let address = broker.quic_addr().to_string();
     let settings = LinkSettings { broker: address, token: Some(token), dir: dir.clone() };
     let (link, remote) = BrokerLink::start(settings).unwrap();
-    wait("it enrols and connects", 20, || remote.is_connected());
+    wait("it enrols and connects", || remote.is_connected());
     let first = TlsIdentity::load(&dir, CertificateRole::Viz).unwrap().unwrap();
     let ask = || ApiRequest { path: "/api/strobe/v1/hosts".to_owned(), ..ApiRequest::default() };
     let mut calls = 0;
@@ -152,7 +152,7 @@ fn certificates_of_both_sides_change_every_second_and_no_call_is_lost() {
         pause(5);
     }
     assert_eq!(metric(&broker, "strobe_broker_certificates_expired_total"), 0);
-    wait("the connection before is left", 20, || metric(&broker, "strobe_broker_subscribers") == 1);
+    wait("the connection before is left", || metric(&broker, "strobe_broker_subscribers") == 1);
     assert_ne!(
         TlsIdentity::load(&dir, CertificateRole::Viz).unwrap().unwrap(),
         first,
@@ -172,7 +172,7 @@ fn the_broker_stops_working_for_a_caller_that_hung_up() {
     let address = broker.quic_addr().to_string();
     let settings = LinkSettings { broker: address, token: Some(token), dir };
     let (link, remote) = BrokerLink::start(settings).unwrap();
-    wait("it enrols and connects", 20, || remote.is_connected());
+    wait("it enrols and connects", || remote.is_connected());
     let caller = CallerHandle::default();
     let call = std::thread::spawn({
         let caller = caller.clone();
@@ -187,9 +187,7 @@ fn the_broker_stops_working_for_a_caller_that_hung_up() {
     assert!(!call.is_finished(), "the query is a long one");
     caller.leave();
     assert_eq!(call.join().unwrap().status, 503);
-    wait("the broker notices", 20, || {
-        metric(&broker, "strobe_broker_queries_abandoned_total") == 1
-    });
+    wait("the broker notices", || metric(&broker, "strobe_broker_queries_abandoned_total") == 1);
     drop(link);
     broker.stop();
 }
@@ -229,7 +227,7 @@ fn callers_who_hang_up_leave_room_for_others() {
     for _ in 0..300 {
         assert_eq!(remote.api(hosts(), &gone).status, 503);
     }
-    wait("there is room", 20, || remote.api(hosts(), &CallerHandle::default()).status == 200);
+    wait("there is room", || remote.api(hosts(), &CallerHandle::default()).status == 200);
     drop(link);
     broker.stop();
 }
@@ -241,7 +239,7 @@ fn linked(folder: &TestDir, broker: &Broker) -> (BrokerLink, RemoteBroker) {
     std::fs::create_dir_all(&dir).unwrap();
     let settings = LinkSettings { broker: broker.quic_addr().to_string(), token: Some(token), dir };
     let (link, remote) = BrokerLink::start(settings).unwrap();
-    wait("it enrols and connects", 20, || remote.is_connected());
+    wait("it enrols and connects", || remote.is_connected());
     (link, remote)
 }
 

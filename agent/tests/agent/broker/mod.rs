@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 use strobe_agent::config::{AgentConfig, KEYS};
-use strobe_test_support::TestDir;
+use strobe_test_support::{TestDir, WAIT_LIMIT};
 use strobe_wire::frame::{self, FramePayload};
 use strobe_wire::ids::{HostId, SchemaId};
 use strobe_wire::link::{
@@ -109,7 +109,7 @@ impl Broker {
         let start = Instant::now();
         let mut events = mio::Events::with_capacity(4);
         while !done(self) {
-            assert!(start.elapsed() < Duration::from_secs(40), "stored: {:?}", self.stored);
+            assert!(start.elapsed() < WAIT_LIMIT, "stored: {:?}", self.stored);
             self.poll.poll(&mut events, Some(Duration::from_millis(5))).unwrap();
             let now = Instant::now();
             while self.socket.receive(now, &mut self.link).unwrap() == SocketProgress::More {}

@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
-use strobe_test_support::{Process, free_port, wait};
+use strobe_test_support::{Process, WAIT_LIMIT, free_port, wait};
 
 #[derive(Debug)]
 pub(crate) struct Prometheus {
@@ -51,7 +51,7 @@ impl Prometheus {
 
     fn exchange(&self, request: &[u8]) -> std::io::Result<(u16, String)> {
         let mut stream = TcpStream::connect(&self.address)?;
-        stream.set_read_timeout(Some(Duration::from_secs(30)))?;
+        stream.set_read_timeout(Some(WAIT_LIMIT))?;
         stream.write_all(request)?;
         let mut answer = String::new();
         stream.read_to_string(&mut answer)?;
@@ -61,7 +61,7 @@ impl Prometheus {
     }
 
     fn wait(&mut self) {
-        wait("prometheus is ready", 60, || {
+        wait("prometheus is ready", || {
             assert!(self.process.is_running(), "prometheus has ended at once");
             matches!(self.exchange(b"GET /-/ready HTTP/1.0\r\n\r\n"), Ok((200, _)))
         });

@@ -2,11 +2,12 @@
 
 use crate::peer::{Peer, enrol, hello, row, schema, wall_ms};
 use crate::redis::support::{
-    Server, ask, base_ms, counts, dir, drive, fill, free_port, mirror, open, start, until, wait,
+    Server, ask, base_ms, counts, dir, drive, fill, free_port, mirror, open, start, wait,
 };
 use std::path::Path;
 use std::time::Duration;
 use strobe_broker::{Broker, control};
+use strobe_test_support::WAIT_LIMIT;
 use strobe_wire::ids::HostId;
 use strobe_wire::link::{Alpn, DialMode};
 use strobe_wire::message::{ApiRequest, ControlMessage, encode};
@@ -17,7 +18,7 @@ const SHARDS: usize = 256;
 pub(crate) fn operate(dir: &Path, what: &str, query: &str) -> String {
     let (path, query) = (format!("/api/strobe/v1/cluster/{what}"), query.to_owned());
     let request = ApiRequest { method: "POST".into(), path, query, ..ApiRequest::default() };
-    let answer = control::ask(dir, request, Duration::from_secs(60)).unwrap();
+    let answer = control::ask(dir, request, WAIT_LIMIT).unwrap();
     let text = String::from_utf8(answer.body).unwrap();
     assert_eq!(answer.status, 200, "{text}");
     text
@@ -61,7 +62,7 @@ fn brokers_of_a_cluster_share_a_redis() {
         let token = operate(&dirs[0], "token", "lifetime_ms=60000");
         operate(dir, "join", &format!("seed={}&token={}", a.quic_addr(), token.trim()));
     }
-    until("all belong to it", || {
+    wait("all belong to it", || {
         let status = operate(&dirs[0], "status", "");
         let json: serde_json::Value = serde_json::from_str(&status).unwrap();
         let members = json["members"].as_array().unwrap();
@@ -70,7 +71,7 @@ fn brokers_of_a_cluster_share_a_redis() {
     });
     // Redis comes back empty, and each fills it again: every shard is written to.
     server.tell(&["FLUSHALL"]);
-    until("everything is in Redis", || {
+    wait("everything is in Redis", || {
         server.blocks().len() == 60 && [&a, &b, &c].into_iter().all(is_settled)
     });
     let before = epochs(&server);
@@ -82,13 +83,13 @@ fn brokers_of_a_cluster_share_a_redis() {
 
     // One is gone, and others own its shards.
     c.stop();
-    until("the others own its shards", || {
+    wait("the others own its shards", || {
         let json: serde_json::Value =
             serde_json::from_str(&operate(&dirs[0], "status", "")).unwrap();
         json["members"][2]["shards"] == 0
     });
     server.tell(&["FLUSHALL"]);
-    until("they have written there", || {
+    wait("they have written there", || {
         server.blocks().len() == 40 && [&a, &b].into_iter().all(is_settled)
     });
     let after = epochs(&server);
@@ -127,7 +128,7 @@ fn a_frame_that_crosses_the_redirect_is_not_stored() {
         let json: serde_json::Value = serde_json::from_str(&operate(dir, "status", "")).unwrap();
         (0..3).all(|at| Some(60) < json["members"][at]["shards"].as_u64())
     };
-    wait("the shards are spread", 60, || dirs.iter().all(|dir| is_balanced(dir)));
+    wait("the shards are spread", || dirs.iter().all(|dir| is_balanced(dir)));
 
     // Only the owner welcomes the host.
     let welcomed = brokers.iter().enumerate().find_map(|(at, broker)| {

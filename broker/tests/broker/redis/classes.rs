@@ -1,11 +1,12 @@
 //! Durability classes by host: `wal` beside `wal+redis` on one broker.
 
 use crate::peer::{Peer, enrol, hello, row};
-use crate::redis::support::{Server, ask, dir, free_port, start, start_with, until, wall_ms};
+use crate::redis::support::{Server, ask, dir, free_port, start, start_with, wall_ms};
 use nix::sys::signal::Signal;
 use std::path::Path;
 use std::time::Duration;
 use strobe_broker::{Broker, control};
+use strobe_test_support::{WAIT_LIMIT, wait};
 use strobe_wire::ids::HostId;
 use strobe_wire::message::{ApiRequest, ControlMessage, Hello};
 use strobe_wire::pki::TlsIdentity;
@@ -21,7 +22,7 @@ fn configure(dir: &Path, text: &str) -> (u16, String) {
         body: text.into(),
         ..ApiRequest::default()
     };
-    let answer = control::ask(dir, request, Duration::from_secs(10)).unwrap();
+    let answer = control::ask(dir, request, WAIT_LIMIT).unwrap();
     (answer.status, String::from_utf8(answer.body).unwrap())
 }
 
@@ -88,7 +89,7 @@ fn a_hung_redis_holds_one_class_and_not_the_other() {
         send(&mut tin_peer, 8, from..=from + 4, base);
         tin_peer.acked(from + 4);
     }
-    until("all rows to be seen", || rows(&broker, "gold") == 10 && rows(&broker, "tin") == 20);
+    wait("all rows to be seen", || rows(&broker, "gold") == 10 && rows(&broker, "tin") == 20);
     assert!(hears_nothing(&mut gold_peer, 1_000), "Redis does not have it");
     let (_, metrics) = ask(&broker, "/metrics");
     assert!(metrics.contains("\nstrobe_broker_acks_waiting 1\n"), "{metrics}");
@@ -133,7 +134,7 @@ fn a_start_without_redis_names_only_what_redis_has() {
     send(&mut gold_peer, 7, 6..=10, base);
     send(&mut tin_peer, 8, 1..=5, base);
     tin_peer.acked(5);
-    until("the rows to be seen", || rows(&broker, "gold") == 10);
+    wait("the rows to be seen", || rows(&broker, "gold") == 10);
     drop((gold_peer, tin_peer));
     broker.stop();
     drop(broker);
@@ -172,9 +173,9 @@ fn a_class_that_needs_a_redis_is_refused_without_one() {
         query: format!("store={url}"),
         ..ApiRequest::default()
     };
-    let answer = control::ask(&dir, request, Duration::from_secs(10)).unwrap();
+    let answer = control::ask(&dir, request, WAIT_LIMIT).unwrap();
     assert_eq!(answer.status, 200, "{}", String::from_utf8_lossy(&answer.body));
-    until("the cluster of one", || configure(&dir, GOLD).0 == 200);
+    wait("the cluster of one", || configure(&dir, GOLD).0 == 200);
     let gold = member(&broker, 7, "gold");
     let (mut peer, _) = begin(&broker, &gold);
     send(&mut peer, 7, 1..=5, wall_ms() - 60_000);

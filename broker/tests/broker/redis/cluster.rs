@@ -1,12 +1,12 @@
 //! A Cluster of three primaries and three replicas: one is killed, slots move by hand.
 
 use crate::redis::support::{
-    Server, counts, dir, drive, equal_local, fill, free_port, mirror, now, open, query, until,
+    Server, counts, dir, drive, equal_local, fill, free_port, mirror, now, open, query,
     whole_hour_ms,
 };
 use std::collections::BTreeMap;
 use std::time::Duration;
-use strobe_test_support::TestDir;
+use strobe_test_support::{TestDir, wait};
 
 struct Cluster {
     nodes: Vec<Server>,
@@ -44,14 +44,14 @@ impl Cluster {
         let ids: Vec<String> = cluster.nodes.iter().map(|n| n.say(&["CLUSTER", "MYID"])).collect();
         let told = |server: &Server, what: &str| server.say(&["CLUSTER", "INFO"]).contains(what);
         let all = |what: &str| cluster.nodes.iter().all(|node| told(node, what));
-        until("six nodes", || all("cluster_known_nodes:6"));
+        wait("six nodes", || all("cluster_known_nodes:6"));
         for n in 3..6 {
-            until("the replica's primary", || {
+            wait("the replica's primary", || {
                 cluster.nodes[n].try_tell(&["CLUSTER", "REPLICATE", &ids[n - 3]])
             });
         }
-        until("the Cluster", || all("cluster_state:ok"));
-        until("the replicas", || {
+        wait("the Cluster", || all("cluster_state:ok"));
+        wait("the replicas", || {
             let up = |node: &Server| node.info("replication").contains("master_link_status:up");
             cluster.nodes[3..].iter().all(up)
         });
@@ -115,7 +115,7 @@ fn a_cluster_loses_a_primary_and_no_row() {
     let later = base + 600_000;
     let (other, _writer) = open(&found, later);
     let mut reader = crate::redis::support::mirror(&other, &cluster.url(), later);
-    until("a first look", || {
+    wait("a first look", || {
         reader.pass(later);
         counts(&reader).connected
     });

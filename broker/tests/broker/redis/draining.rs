@@ -24,7 +24,7 @@ fn a_drain_keeps_raw_samples_that_redis_does_not() {
     check(0, "before");
 
     operate(&dirs[0], "drain", "broker=4");
-    wait("it has left", 120, || members(&dirs[0]).len() == 3);
+    wait("it has left", || members(&dirs[0]).len() == 3);
     brokers[3].stop();
     (0..3).for_each(|at| check(at, "after the drain"));
 
@@ -32,7 +32,7 @@ fn a_drain_keeps_raw_samples_that_redis_does_not() {
     let successor = dirs[..3].iter().position(|dir| has_segments(dir)).unwrap();
     let written = metric(&brokers[successor], "redis_blocks_written_total");
     server.tell(&["FLUSHALL"]);
-    wait("the refill", 60, || {
+    wait("the refill", || {
         let metric = |name| metric(&brokers[successor], name);
         written < metric("redis_blocks_written_total") && metric("redis_lag_segments") == 0
     });
@@ -40,7 +40,7 @@ fn a_drain_keeps_raw_samples_that_redis_does_not() {
 
     brokers[successor].stop();
     let other = (successor + 1) % 3;
-    wait("a new leader", 60, || {
+    wait("a new leader", || {
         let is_leader = |it: &serde_json::Value| it["leader"] == true && it["id"] != successor + 1;
         members(&dirs[other]).iter().any(is_leader)
     });

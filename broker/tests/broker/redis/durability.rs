@@ -4,7 +4,7 @@
 use crate::peer::{Peer, enrol, hello, row};
 use crate::redis::support::{
     Server, ask, dir, free_port, mirror, now, open, query, send, series, start_with, uninterrupted,
-    until, wall_ms, write_copied_rows,
+    wall_ms, write_copied_rows,
 };
 use nix::sys::signal::Signal;
 use std::path::Path;
@@ -13,6 +13,7 @@ use strobe_broker::Broker;
 use strobe_broker::remote_write;
 use strobe_store::redis::{ConfirmedPosition, RedisConfig, restore};
 use strobe_store::{OpenedStore, RecoveryReport, StoreConfig};
+use strobe_test_support::wait;
 use strobe_wire::ids::{BootId, HostId};
 use strobe_wire::message::ApiRequest;
 
@@ -84,7 +85,7 @@ fn a_hung_redis_holds_acknowledgements_and_nothing_else() {
         let status = write(&other, "b", wall_ms() - 130_000);
         (status, begin.elapsed())
     });
-    until("the samples to be seen", || samples(&broker) == 120);
+    wait("the samples to be seen", || samples(&broker) == 120);
     assert!(begin.elapsed() < Duration::from_secs(1), "{:?}", begin.elapsed());
     std::thread::park_timeout(Duration::from_millis(1500));
     assert!(!waiting.is_finished(), "not acknowledged");
@@ -107,7 +108,7 @@ fn an_emptied_redis_has_the_log_again_before_the_disk_dies() {
     assert_eq!(write(&broker, "a", wall_ms() - 60_000), 204);
     drop(server);
     let server = Server::start(port, &[]);
-    until("the log", || logged(&server) == 1);
+    wait("the log", || logged(&server) == 1);
     assert_eq!(write(&broker, "b", wall_ms() - 130_000), 204);
     broker.stop();
     drop(broker);
@@ -156,7 +157,7 @@ fn what_nobody_has_is_lost() {
         peer.frame(&row(HOST, 6, base + 6000));
         peer.acked(6);
         let told = "\nstrobe_broker_frames_lost_total{reason=\"skipped\"} 5\n";
-        until("the loss is told", || ask(&broker, "/metrics").1.contains(told));
+        wait("the loss is told", || ask(&broker, "/metrics").1.contains(told));
         assert_eq!(samples(&broker), 1, "what comes now is kept: {store} {more:?}");
         drop(peer);
         broker.stop();

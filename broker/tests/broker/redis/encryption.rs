@@ -112,7 +112,7 @@ fn the_log_of_a_lost_disk_is_recovered_only_with_the_key() {
     for (rows, digits) in [(1..6, "1"), (6..11, "12")] {
         keys.change_masters(masters(digits)).unwrap();
         write_copied_rows(&mut writer, rows, base - 100_000);
-        wait("the confirmation", 60, || {
+        wait("the confirmation", || {
             log.pass(base);
             writer.synced() <= log.confirmed().through()
         });
@@ -123,7 +123,7 @@ fn the_log_of_a_lost_disk_is_recovered_only_with_the_key() {
     let (store, mut writer) = open(&dirs[1], base);
     let config = RedisConfig::at(server.url());
     let mut recover = || restore(&config, &mut writer, &mut RecoveryReport::default(), base);
-    wait("the refusal", 60, || recover().unwrap_err().to_string().contains("need the same keys"));
+    wait("the refusal", || recover().unwrap_err().to_string().contains("need the same keys"));
 
     keys.change_masters(masters("32")).unwrap();
     uninterrupted(recover);

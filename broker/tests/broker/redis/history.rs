@@ -123,7 +123,7 @@ pub(crate) fn form_cluster(first: &Broker, dirs: &[TestDir]) {
         let token = operate(&dirs[0], "token", "lifetime_ms=60000");
         operate(dir, "join", &format!("seed={}&token={}", first.quic_addr(), token.trim()));
     }
-    wait("every broker has shards", 60, || {
+    wait("every broker has shards", || {
         members(&dirs[0]).iter().filter(|it| Some(40) < it["shards"].as_u64()).count() == dirs.len()
     });
 }
@@ -136,7 +136,7 @@ pub(crate) fn members(dir: &Path) -> Vec<Value> {
 /// Waits until a broker answers without a warning, and returns that answer.
 pub(crate) fn complete_answer(broker: &Broker, expr: &str) -> Answer {
     let mut answer = Answer::of(0);
-    wait("an answer without warnings", 60, || {
+    wait("an answer without warnings", || {
         answer = Answer::at(broker, expr, today_ms());
         answer.warnings.is_empty()
     });

@@ -2,7 +2,7 @@
 
 use crate::redis::support::{
     Server, ask, base_ms, commands, dir, drive, fill, free_port, mirror, now, open, query, start,
-    until, write_rows,
+    write_rows,
 };
 use nix::sys::signal::Signal;
 use std::path::Path;
@@ -10,6 +10,7 @@ use std::time::Duration;
 use strobe_broker::registry::HostRegistry;
 use strobe_store::redis::ArchiveVisibility;
 use strobe_store::{OpenedStore, StoreConfig};
+use strobe_test_support::wait;
 use strobe_wire::ids::HostId;
 use strobe_wire::message::Hello;
 
@@ -119,7 +120,7 @@ fn a_redis_that_hangs_costs_a_query_one_time_out() {
     let took = begin.elapsed();
     assert!((Duration::from_secs(1)..Duration::from_secs(5)).contains(&took), "{took:?}");
     server.signal(Signal::SIGCONT);
-    until("Redis to be asked again", || query(&store, "x[2h]", base) == (1200, vec![]));
+    wait("Redis to be asked again", || query(&store, "x[2h]", base) == (1200, vec![]));
 }
 
 fn hello() -> Hello {
@@ -154,8 +155,8 @@ fn a_broker_without_a_past_finds_hosts_and_history_in_redis() {
     fill_host(&lost, base);
     let server = Server::start(free_port(), &[]);
     let broker = start(&lost, &server.url());
-    until("the fill", || !server.blocks().is_empty());
-    until("the mark", || ask(&broker, "/metrics").1.contains("redis_lag_segments 0\n"));
+    wait("the fill", || !server.blocks().is_empty());
+    wait("the mark", || ask(&broker, "/metrics").1.contains("redis_lag_segments 0\n"));
     let hosts = ask(&broker, "/api/strobe/v1/hosts").1;
     assert!(hosts.contains("\"instance\":\"a\""), "{hosts}");
     let at = base / 1000 - 440;
@@ -166,7 +167,7 @@ fn a_broker_without_a_past_finds_hosts_and_history_in_redis() {
     std::fs::remove_dir_all(&lost).unwrap();
 
     let broker = start(&found, &server.url());
-    until("the hosts", || ask(&broker, "/api/strobe/v1/hosts").1 == hosts);
+    wait("the hosts", || ask(&broker, "/api/strobe/v1/hosts").1 == hosts);
     assert_eq!(ask(&broker, &path).1, answer);
     let port = server.port;
     drop(server);

@@ -1,12 +1,12 @@
 //! A backup is restored on trial beside the running brokers, and must leave their Redis alone.
 
 use crate::redis::brokers::{epochs, metric, operate};
-use crate::redis::support::{Server, dir, free_port, settings, start, until, wait};
+use crate::redis::support::{Server, dir, free_port, settings, start, wait};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use strobe_broker::{Broker, backup, control};
-use strobe_test_support::TestDir;
+use strobe_test_support::{TestDir, WAIT_LIMIT};
 use strobe_wire::message::ApiRequest;
 
 /// Backs up a running broker and restores that into a state directory.
@@ -15,7 +15,7 @@ fn restored(broker: &Path, name: &str) -> TestDir {
     let query = format!("to={}", to.display().to_string().replace('/', "%2F"));
     let path = "/api/strobe/v1/backup".to_owned();
     let request = ApiRequest { method: "POST".into(), path, query, ..ApiRequest::default() };
-    let answer = control::ask(broker, request, Duration::from_secs(30)).unwrap();
+    let answer = control::ask(broker, request, WAIT_LIMIT).unwrap();
     assert_eq!(answer.status, 200, "{}", String::from_utf8_lossy(&answer.body));
     backup::restore(&to, &copy, None).unwrap();
     std::fs::remove_dir_all(to).unwrap();
@@ -70,7 +70,7 @@ fn a_tried_backup_leaves_the_brokers_redis_alone() {
     tried.stop();
     let said = operate(&live, "reclaim", "");
     assert!(said.contains("256 shards"), "{said}");
-    until("it writes again", is_well);
+    wait("it writes again", is_well);
     let said = operate(&live, "reclaim", "");
     assert!(said.contains("nothing was changed"), "{said}");
 
@@ -85,7 +85,7 @@ fn a_tried_backup_leaves_the_brokers_redis_alone() {
 
 /// Until `done` says so, with brokers that have something to write.
 fn written(server: &Server, what: &str, done: impl Fn() -> bool) {
-    wait(what, 30, || {
+    wait(what, || {
         server.forget_marks();
         std::thread::park_timeout(Duration::from_secs(1));
         done()
@@ -96,7 +96,7 @@ fn written(server: &Server, what: &str, done: impl Fn() -> bool) {
 pub(crate) fn try_to(dir: &Path, what: &str, query: &str) -> Result<String, String> {
     let (path, query) = (format!("/api/strobe/v1/cluster/{what}"), query.to_owned());
     let request = ApiRequest { method: "POST".into(), path, query, ..ApiRequest::default() };
-    let answer = control::ask(dir, request, Duration::from_secs(60)).unwrap();
+    let answer = control::ask(dir, request, WAIT_LIMIT).unwrap();
     let text = String::from_utf8(answer.body).unwrap();
     if answer.status == 200 { Ok(text) } else { Err(text) }
 }

@@ -201,7 +201,7 @@ fn all_brokers_of_a_cluster_give_the_same_answer() {
     prefill(&dirs[2], 7, &[120, 20]);
     let brokers = dirs.each_ref().map(|dir| start(dir, &server.url()));
     form_cluster(&brokers[0], &dirs);
-    wait("the history is in Redis", 60, || {
+    wait("the history is in Redis", || {
         0 < metric(&brokers[2], "redis_blocks_written_total")
             && metric(&brokers[2], "redis_lag_segments") == 0
     });
@@ -222,7 +222,7 @@ fn all_brokers_of_a_cluster_give_the_same_answer() {
     brokers[2].stop();
     operate(&dirs[0], "remove", "broker=3&force=true");
     for at in [0, 1] {
-        wait("its hosts are known", 60, || {
+        wait("its hosts are known", || {
             !complete_answer(&brokers[at], expressions[0]).values.is_empty()
         });
         assert_eq!(answers(at), wanted, "after it has gone");

@@ -2,8 +2,9 @@
 
 use crate::redis::brokers::{metric, operate};
 use crate::redis::rehearsal::try_to;
-use crate::redis::support::{Server, dir, free_port, start, until};
+use crate::redis::support::{Server, dir, free_port, start};
 use std::path::Path;
+use strobe_test_support::wait;
 
 /// Whoever mistyped the URL of `strobe cluster share` had its password in the audit log for ever, and what stood
 /// before an unescaped '/' was asked for as a host.
@@ -24,7 +25,7 @@ fn a_password_is_in_no_answer_and_no_file_but_its_own() {
     }
     let said = operate(&dir, "share", &share(&format!("redis://:hunter2@{place}")));
     assert!(!said.contains("hunter"), "{said}");
-    until("Redis is connected", || metric(&broker, "redis_connected") == 1);
+    wait("Redis is connected", || metric(&broker, "redis_connected") == 1);
 
     let audit = std::fs::read_to_string(dir.join("audit.log")).unwrap();
     assert_eq!(audit.matches("cluster/share").count(), 4, "{audit}");

@@ -2,7 +2,7 @@
 
 use crate::redis::support::{
     Server, counts, dir, drive, equal_local, fill, free_port, mirror, mirror_with, now, open,
-    query, uninterrupted, until, wait, wall_ms, whole_hour_ms, write_copied_rows,
+    query, uninterrupted, wait, wall_ms, whole_hour_ms, write_copied_rows,
 };
 use nix::sys::signal::Signal;
 use std::time::Duration;
@@ -22,11 +22,11 @@ impl Watched {
         let of = ["--replicaof", "127.0.0.1", &primary.port.to_string()].map(str::to_owned);
         let of: Vec<&str> = of.iter().map(String::as_str).collect();
         let replica = Server::start(free_port(), &of);
-        until("the replica", || replica.info("replication").contains("master_link_status:up"));
+        wait("the replica", || replica.info("replication").contains("master_link_status:up"));
         let watch = |_| RedisProcess::sentinel(primary.port, down_after_ms);
         let sentinels = (0..3).map(watch).collect();
         let watched = Self { servers: vec![primary, replica], sentinels };
-        until("the Sentinels", || {
+        wait("the Sentinels", || {
             watched.sentinels.iter().all(|sentinel| {
                 let text = Server::info_of(sentinel.port(), "sentinel");
                 text.contains("slaves=1,sentinels=3")
@@ -53,7 +53,7 @@ fn read_anew(
     let (store, _writer) = open(&dir, at_ms);
     let config = RedisConfig { read_replicas: replicas, ..RedisConfig::at(url.to_owned()) };
     let mut mirror = mirror_with(&store, config, at_ms);
-    until("a first look", || {
+    wait("a first look", || {
         mirror.pass(at_ms);
         counts(&mirror).connected
     });
@@ -77,7 +77,7 @@ fn a_primary_that_hangs_or_dies_is_replaced_and_nothing_is_lost() {
     assert_eq!(first.len(), 20, "{:?}", first.keys().collect::<Vec<_>>());
 
     // The copy answers for history where that is allowed.
-    until("the copy", || watched.servers[1].blocks().len() == 20);
+    wait("the copy", || watched.servers[1].blocks().len() == 20);
     assert_eq!(read_anew(&url, "copy", "x[2h]", base, true), (20 * 60, vec![]));
     let asked =
         [0, 1].map(|at| crate::redis::support::commands(&watched.servers[at], "zrangebyscore"));
@@ -97,9 +97,7 @@ fn a_primary_that_hangs_or_dies_is_replaced_and_nothing_is_lost() {
     watched.servers[0].signal(Signal::SIGCONT);
     let old = &watched.servers[0];
     // Sentinels look at its role every ten seconds, and wait eight more before they correct it.
-    wait("the old primary to follow", 25, || {
-        old.info("replication").contains("master_link_status:up")
-    });
+    wait("the old primary to follow", || old.info("replication").contains("master_link_status:up"));
     assert_eq!(old.blocks().len(), 40);
 
     // And the other way round, by a kill.
@@ -136,7 +134,7 @@ fn a_primary_that_restarts_empty_is_filled_again() {
     assert_eq!((first.len(), blocks.len()), (20, 40));
     equal_local(&dir, &blocks);
     let replica = &watched.servers[0];
-    until("the replica", || replica.blocks().len() == 40);
+    wait("the replica", || replica.blocks().len() == 40);
     drop((writer, store));
 }
 
@@ -156,7 +154,7 @@ fn a_log_outlives_its_primary_and_then_its_disk() {
         write_copied_rows(&mut writer, 20..40, base);
         log.pass(base);
         assert!(log.confirmed().through() < writer.synced(), "nobody has it");
-        until("the next primary", || {
+        wait("the next primary", || {
             log.pass(wall_ms());
             log.confirmed().through() == writer.synced()
         });
@@ -184,7 +182,7 @@ fn a_primary_and_the_disk_die_at_once() {
             write_copied_rows(&mut writer, 0..20, base);
             log.pass(base);
             let replica = &watched.servers[1];
-            until("the replica", || replica.has("monitor:logs"));
+            wait("the replica", || replica.has("monitor:logs"));
             if !copied {
                 // It is behind, as over a slow line: nothing of what comes is even in its socket.
                 replica.signal(Signal::SIGSTOP);
@@ -194,7 +192,7 @@ fn a_primary_and_the_disk_die_at_once() {
             log.pass(base);
             assert_eq!(log.confirmed().through(), writer.synced(), "acknowledged");
             if copied {
-                until("the replica", || replica.length("monitor:log:*") == 30);
+                wait("the replica", || replica.length("monitor:log:*") == 30);
             }
         }
         drop(watched.servers.remove(0));
@@ -202,12 +200,12 @@ fn a_primary_and_the_disk_die_at_once() {
             watched.servers[0].signal(Signal::SIGCONT);
         }
         let replica = &watched.servers[0];
-        wait("the next primary", 30, || replica.info("replication").contains("role:master"));
+        wait("the next primary", || replica.info("replication").contains("role:master"));
         let (store, mut writer) = open(&found, base);
         let mut recovery = RecoveryReport::default();
         let config = RedisConfig::at(url);
         // Until a quorum of Sentinels names it.
-        wait("the log to be taken in", 15, || {
+        wait("the log to be taken in", || {
             restore(&config, &mut writer, &mut recovery, base).is_ok()
         });
         let (count, _) = query(&store, "node_load1[5m]", base + 60_000);

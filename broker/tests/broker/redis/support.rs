@@ -11,7 +11,7 @@ use strobe_broker::{Broker, BrokerConfig};
 use strobe_promql::{Deadline, QueryEngine, QueryLimits, QueryOutput};
 use strobe_store::redis::{MirrorCounts, MirrorParts, RedisConfig, RedisMirror};
 use strobe_store::{OpenedStore, RemoteSeries, Store, StoreConfig, StoreWriter};
-use strobe_test_support::{RedisProcess, TestDir};
+use strobe_test_support::{RedisProcess, TestDir, WAIT_LIMIT};
 pub(crate) use strobe_test_support::{free_port, wait};
 use strobe_wire::frame::{FrameHeader, FrameKind, RowPayload, seal_row};
 use strobe_wire::ids::{BootId, HostId, Seq};
@@ -19,11 +19,6 @@ use strobe_wire::limits::FRAME_BYTES_MAX;
 use strobe_wire::message::ApiRequest;
 use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
 use strobe_wire::settings::Settings;
-
-/// Until `done` says so, at most 15 s.
-pub(crate) fn until(what: &str, done: impl FnMut() -> bool) {
-    wait(what, 15, done);
-}
 
 /// A server without a file, ended with the test.
 pub(crate) struct Server {
@@ -219,16 +214,16 @@ pub(crate) fn whole_hour_ms() -> i64 {
     base_ms() / 3_600_000 * 3_600_000 - 3_000_000
 }
 
-/// Passes until everything is in Redis, at most 30 s.
+/// Passes until everything is in Redis.
 pub(crate) fn drive(mirror: &mut RedisMirror, now_ms: i64) {
-    let end = now() + Duration::from_secs(30);
+    let end = now() + WAIT_LIMIT;
     loop {
         let wait = mirror.pass(now_ms);
         let counts = counts(mirror);
         if counts.connected && counts.lag_segments == 0 && !wait.is_zero() {
             return;
         }
-        assert!(now() < end, "not in Redis after 30 s: {counts:?}");
+        assert!(now() < end, "not in Redis: {counts:?}");
         std::thread::park_timeout(wait.min(Duration::from_millis(300)));
     }
 }

@@ -2,13 +2,14 @@
 
 use crate::redis::support::{
     Server, ask, base_ms, counts, dir, drive, fill, free_port, mirror, now, open, query, send,
-    series, start, until, wall_ms,
+    series, start, wall_ms,
 };
 use nix::sys::signal::Signal;
 use std::sync::{Arc, Mutex, Once};
 use std::time::Duration;
 use strobe_broker::remote_write;
 use strobe_store::redis::{MirrorParts, RedisConfig, RedisMirror};
+use strobe_test_support::wait;
 use strobe_wire::message::ApiRequest;
 
 /// So many failures of one kind.
@@ -165,7 +166,7 @@ fn a_wanted_password_is_counted_and_ingest_goes_on() {
     let dir = dir("password");
     let server = Server::start(free_port(), &["--requirepass", "secret"]);
     let broker = start(&dir, &server.url());
-    until("the failure", || {
+    wait("the failure", || {
         let (_, metrics) = ask(&broker, "/metrics");
         let line = metrics.lines().find(|l| l.contains("redis_failures_total{reason=\"auth\"}"));
         line.is_some_and(|line| !line.ends_with(" 0"))
@@ -195,7 +196,7 @@ fn a_redis_that_hangs_stalls_neither_writes_nor_queries() {
     let dir = dir("stall");
     let server = Server::start(free_port(), &[]);
     let broker = start(&dir, &server.url());
-    until("the connection", || ask(&broker, "/metrics").1.contains("redis_connected 1\n"));
+    wait("the connection", || ask(&broker, "/metrics").1.contains("redis_connected 1\n"));
     server.signal(Signal::SIGSTOP);
     let begin = now();
     let (mut slowest, mut n) = (Duration::ZERO, 0);
@@ -214,9 +215,9 @@ fn a_redis_that_hangs_stalls_neither_writes_nor_queries() {
         std::thread::park_timeout(Duration::from_millis(100));
     }
     assert!(slowest < Duration::from_secs(1), "{slowest:?}");
-    until("the failure", || ask(&broker, "/metrics").1.contains("redis_connected 0\n"));
+    wait("the failure", || ask(&broker, "/metrics").1.contains("redis_connected 0\n"));
     server.signal(Signal::SIGCONT);
-    until("the end of it", || ask(&broker, "/metrics").1.contains("redis_connected 1\n"));
+    wait("the end of it", || ask(&broker, "/metrics").1.contains("redis_connected 1\n"));
     broker.stop();
 }
 

@@ -2,11 +2,12 @@
 
 use crate::redis::support::{
     Server, ask, base_ms, counts, dir, drive, equal_local, fill, free_port, load, mirror, now,
-    open, start, until, write_rows,
+    open, start, write_rows,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use strobe_store::redis::{MirrorParts, RedisConfig, RedisMirror};
+use strobe_test_support::wait;
 use strobe_wire::ids::HostId;
 
 #[test]
@@ -72,8 +73,8 @@ fn a_broker_mirrors_what_it_held_before() {
     drop((writer, store));
     let server = Server::start(free_port(), &[]);
     let broker = start(&dir, &server.url());
-    until("the fill", || server.blocks().len() == 20);
-    until("the count", || {
+    wait("the fill", || server.blocks().len() == 20);
+    wait("the count", || {
         let (_, metrics) = ask(&broker, "/metrics");
         metrics.contains("strobe_broker_redis_connected 1\n")
             && metrics.contains("strobe_broker_redis_lag_segments 0\n")
@@ -197,7 +198,7 @@ fn a_redis_that_comes_back_filled_gets_what_it_lacks() {
     assert!(!counts(&mirror).connected);
     let server = Server::start(port, &aof);
     // Its file is read behind the open port.
-    until("the fill", || {
+    wait("the fill", || {
         let wait = mirror.pass(base + 600_000);
         counts(&mirror).connected && !wait.is_zero()
     });

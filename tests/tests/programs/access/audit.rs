@@ -1,7 +1,7 @@
 //! The audit log: what it says of changes and sign-ins, what it never says, and how it is read.
 
 use crate::access::client::{FORM, HttpClient, repeat};
-use crate::access::support::{PASSWORD, PATIENCE_S, TestStrobe, until_available};
+use crate::access::support::{PASSWORD, TestStrobe, until_available};
 use serde_json::{Value, json};
 use strobe_tests::wait;
 
@@ -173,7 +173,7 @@ fn any_broker_shows_the_entries_of_all_and_says_whose_are_missing() {
 
     // A broker that answers late is left out with a warning, so the comparison may need another try.
     let admin = all[1].with_key(&key);
-    wait("pages of two hold what one page holds", PATIENCE_S, || {
+    wait("pages of two hold what one page holds", || {
         let (mut paged, mut cursor) = (Vec::new(), Some(String::new()));
         while let Some(next) = cursor {
             let page = admin.json(&format!("audit/entries?limit=2&cursor={next}"));

@@ -150,7 +150,7 @@ impl HttpClient {
 
     pub(crate) fn connect(&self) -> io::Result<Box<dyn ClientStream>> {
         let stream = TcpStream::connect(&self.address)?;
-        stream.set_read_timeout(Some(Duration::from_secs(PATIENCE_S)))?;
+        stream.set_read_timeout(Some(strobe_tests::WAIT_LIMIT))?;
         let Some(config) = self.tls.clone() else { return Ok(Box::new(stream)) };
 
         let name = ServerName::from(stream.peer_addr()?.ip());
@@ -207,7 +207,7 @@ pub(crate) fn repeat(
     request: impl Fn() -> HttpAnswer,
     is_wanted: impl Fn(&HttpAnswer) -> bool,
 ) -> HttpAnswer {
-    poll_until(PATIENCE_S, || match request() {
+    poll_until(|| match request() {
         answer if is_wanted(&answer) => Ok(answer),
         answer => Err(format!("still {}: {}", answer.status, answer.text)),
     })
@@ -229,5 +229,3 @@ pub(crate) fn now_ms() -> i64 {
 }
 
 pub(crate) const FORM: &str = "Content-Type: application/x-www-form-urlencoded";
-/// How long anything is waited for.
-pub(crate) const PATIENCE_S: u64 = 60;

@@ -1,7 +1,7 @@
 //! Users, keys and sessions across restarts, in a cluster, and at a broker that is cut off.
 
 use crate::access::client::{HttpClient, repeat};
-use crate::access::support::{PATIENCE_S, StrobeSetup, TestStrobe, until_available};
+use crate::access::support::{StrobeSetup, TestStrobe, until_available};
 use strobe_tests::wait;
 
 const READ: &str = "live/grant";
@@ -73,7 +73,7 @@ fn a_founder_keeps_its_accounts_and_no_change_stops_an_older_member() {
     let setup = StrobeSetup { env: &[("STROBE_TEST_PREVIOUS", "1")], ..StrobeSetup::default() };
     let older = TestStrobe::start_with("older-member", &setup);
     founder.command(&["cluster", "init", "--address", &founder.quic]).expect("a cluster of one");
-    wait("the broker joins", PATIENCE_S, || {
+    wait("the broker joins", || {
         let Ok(token) = founder.command(&["cluster", "token"]) else { return false };
         let join = ["cluster", "join", &founder.quic, "--address", &older.quic, "--token", &token];
         older.command(&join).is_ok()

@@ -1,7 +1,7 @@
 //! What the HTTP server enforces itself: the rights of open streams, and whom it and its broker believe.
 
 use crate::access::client::{ClientStream, HttpClient, repeat};
-use crate::access::support::{PATIENCE_S, StrobeSetup, TestStrobe, now_ms};
+use crate::access::support::{StrobeSetup, TestStrobe, now_ms};
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 
 /// A WebSocket that watches nothing, so that all its frames are short.
@@ -29,7 +29,7 @@ impl IdleStream {
 
     /// Waits for the close frame, and returns its code.
     fn close_code(mut self) -> u16 {
-        let deadline_ms = now_ms() + PATIENCE_S.cast_signed() * 1000;
+        let begun = crate::support::now();
         let mut read = |count: u16| {
             let mut bytes = vec![0; count.into()];
             self.0.read_exact(&mut bytes).expect("a whole frame");
@@ -37,7 +37,7 @@ impl IdleStream {
         };
         let number = |bytes: &[u8]| u16::from_be_bytes([bytes[0], bytes[1]]);
 
-        while now_ms() < deadline_ms {
+        while begun.elapsed() < strobe_tests::WAIT_LIMIT {
             let head = read(2);
             let length = if head[1] == 126 { number(&read(2)) } else { head[1].into() };
             let payload = read(length);
@@ -158,7 +158,7 @@ fn an_enrolment_token_is_no_way_around_sign_in() {
     assert!(strobe.broker.terminate());
     let log = strobe.folder.path().join("second.log");
     strobe.broker = strobe_tests::Process::start_logged(&mut strobe.command_line, &log);
-    strobe_tests::wait("a refusal", PATIENCE_S, || {
+    strobe_tests::wait("a refusal", || {
         assert_ne!(strobe.http.get("/api/v1/labels").status, 200);
         std::fs::read_to_string(&log).unwrap().contains(advice)
     });

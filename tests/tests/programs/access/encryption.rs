@@ -1,6 +1,6 @@
 //! `--encryption-key-file`: names that were planted in a broker are in none of its files or backups.
 
-use crate::access::support::{PATIENCE_S, TestStrobe, now_ms, reserve_address};
+use crate::access::support::{TestStrobe, now_ms, reserve_address};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -61,7 +61,7 @@ impl PlantedStrobe {
         let mut command = Command::new(binary("strobe"));
         let mut process =
             Process::start_logged(command.args(self.words(&self.up_line(args))), &log);
-        wait("it is ready", PATIENCE_S, || {
+        wait("it is ready", || {
             assert!(process.is_running(), "{:?}", fs::read_to_string(&log));
             matches!(http_get(&self.http, "/-/ready"), Ok((200, _)))
         });
@@ -76,18 +76,18 @@ impl PlantedStrobe {
 
     /// Puts names into the WAL, the registry, the agreed state and the audit log.
     fn plant(&mut self) {
-        wait("a write", PATIENCE_S, || self.ledger.send(&self.http));
-        wait("the agent's rows", PATIENCE_S, || !query(&self.http, "node_load1").is_empty());
+        wait("a write", || self.ledger.send(&self.http));
+        wait("the agent's rows", || !query(&self.http, "node_load1").is_empty());
         let silence =
             "silence add team=planted-team --for 1h --comment planted-comment --dir @/state";
-        wait("a silence", PATIENCE_S, || self.run(silence).is_ok());
+        wait("a silence", || self.run(silence).is_ok());
     }
 
     fn assert_complete(&self, dir: &str) {
         assert_eq!(self.ledger.missing(&self.http), [""; 0]);
         for (line, name) in [("hosts", "planted-host"), ("silence", "planted-comment")] {
             let line = format!("{line} --dir {dir}");
-            wait(name, PATIENCE_S, || self.run(&line).is_ok_and(|out| out.contains(name)));
+            wait(name, || self.run(&line).is_ok_and(|out| out.contains(name)));
         }
     }
 
@@ -126,7 +126,7 @@ fn a_plain_directory_is_converted_and_then_needs_its_key() {
     // The second start interrupts the conversion.
     strobe.start(ENCRYPTED);
     strobe.start(ENCRYPTED);
-    wait("the conversion", PATIENCE_S, || strobe.run("encryption status --dir @/state").is_ok());
+    wait("the conversion", || strobe.run("encryption status --dir @/state").is_ok());
     strobe.assert_complete("@/state");
     strobe.ok("audit --verify --dir @/state");
     strobe.kill();
@@ -212,7 +212,7 @@ fn the_local_agents_spool_is_encrypted_and_sent_later() {
     let spool = strobe.folder.path().join("state/agent/spool");
 
     // No disk has this much room, so nothing is acknowledged, and a stop moves the rows to the spool.
-    wait("spooled rows", 3 * PATIENCE_S, || {
+    wait("spooled rows", || {
         strobe.start(&format!("{ENCRYPTED} --set broker.free_min=900000GiB"));
         strobe_tests::pause(3000);
         assert!(strobe.process.take().expect("it runs").terminate());
@@ -222,7 +222,7 @@ fn the_local_agents_spool_is_encrypted_and_sent_later() {
 
     let spooled = format!("count_over_time(node_load1[1h] @ {}e-3)", now_ms());
     strobe.start(ENCRYPTED);
-    wait("the spooled rows", PATIENCE_S, || !query(&strobe.http, &spooled).is_empty());
+    wait("the spooled rows", || !query(&strobe.http, &spooled).is_empty());
 }
 
 #[test]
@@ -242,14 +242,14 @@ fn a_cluster_follows_the_key_file_and_is_restored_from_a_backup() {
     }
 
     let backup = format!("backup @/backup --dir {}", cluster[0].dir());
-    wait("a backup", PATIENCE_S, || copy.run(&backup).is_ok());
+    wait("a backup", || copy.run(&backup).is_ok());
     drop(cluster);
     copy.ok(&format!("restore @/backup {ENCRYPTED}"));
     assert_eq!([copy.readable("backup"), copy.readable("state")].concat(), Vec::<PathBuf>::new());
 
     copy.start(&format!("{ENCRYPTED} --no-agent"));
     let users = || copy.run("user list --dir @/state").unwrap_or_default();
-    wait("the restored user", PATIENCE_S, || users().contains("planted-user"));
+    wait("the restored user", || users().contains("planted-user"));
 }
 
 const ENCRYPTED: &str = "--dir @/state --encryption-key-file @/key";

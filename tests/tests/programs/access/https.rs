@@ -1,7 +1,7 @@
 //! Certificates of dashboards and of people, judged by curl, whose TLS is not Strobe's.
 
 use crate::access::client::{HttpClient, repeat};
-use crate::access::support::{PASSWORD, PATIENCE_S, StrobeSetup, TestStrobe, now_ms};
+use crate::access::support::{PASSWORD, StrobeSetup, TestStrobe, now_ms};
 use serde_json::Value;
 use std::fs;
 use std::process::Command;
@@ -58,7 +58,7 @@ fn beyond_loopback_one_flag_gives_https_sign_in_and_a_link() {
             let mut up = Command::new(binary("strobe"));
             up.args(["up", "--no-agent", "--listen", "0.0.0.0:7800", "--dir", &state]).args(args);
             let process = server.run(|| Process::start_logged(&mut up, &log));
-            wait("the last line of the start", PATIENCE_S, || output().contains("SHA-256"));
+            wait("the last line of the start", || output().contains("SHA-256"));
             process
         };
         let (address, authority) =
@@ -183,7 +183,7 @@ fn a_certificate_signs_in_its_user_and_no_namesake() {
     assert!(issue(&person, "1d").unwrap_err().contains("--out"), "no key is overwritten");
     assert_eq!(identity(&strobe, &person).as_deref(), Some("agent"));
     issue(&brief, "1s").unwrap();
-    wait("it expires", PATIENCE_S, || identity(&strobe, &brief).is_none());
+    wait("it expires", || identity(&strobe, &brief).is_none());
 
     // A host's certificate is of the same authority, and its common name is "agent" too.
     let subject = CertificateSubject { role: CertificateRole::Agent, host: HostId(1) };
@@ -224,10 +224,10 @@ fn a_companys_authority_counts_for_as_long_as_it_is_in_the_file() {
     // A certificate has to be younger than its user, and its dates have whole seconds.
     strobe.add_user("reader", "viewer", "");
     let added_s = now_s();
-    wait("the next second", PATIENCE_S, || added_s + 1 < now_s());
+    wait("the next second", || added_s + 1 < now_s());
     make("reader", "-CA company.pem -addext basicConstraints=CA:FALSE");
     assert_eq!(identity(&strobe, &path("reader.pem")).as_deref(), Some("reader"));
 
     make("company", "");
-    wait("it is refused", PATIENCE_S, || identity(&strobe, &path("reader.pem")).is_none());
+    wait("it is refused", || identity(&strobe, &path("reader.pem")).is_none());
 }

@@ -1,7 +1,7 @@
 //! The distribution's Prometheus, vmagent and curl over HTTPS with keys, and the requests that Grafana makes.
 
 use crate::access::client::{HttpClient, repeat};
-use crate::access::support::{PATIENCE_S, TestStrobe, now_ms, reserve_address, until_available};
+use crate::access::support::{TestStrobe, now_ms, reserve_address, until_available};
 use serde_json::{Value, json};
 use std::process::Command;
 use strobe_tests::{Process, escape, wait};
@@ -99,9 +99,7 @@ fn the_requests_of_grafana_work_with_keys() {
         assert!(String::from_utf8_lossy(&stranger.stderr).contains("401"), "{stranger:?}");
 
         curl.args(["--user", &format!("grafana:{}", key(&strobe, "viewer"))]);
-        wait(path, PATIENCE_S, || {
-            String::from_utf8_lossy(&curl.output().unwrap().stdout).contains(wanted)
-        });
+        wait(path, || String::from_utf8_lossy(&curl.output().unwrap().stdout).contains(wanted));
     }
 
     // Either of these would make Grafana take Strobe for Mimir.

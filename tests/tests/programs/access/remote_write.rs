@@ -1,7 +1,7 @@
 //! Remote-write through the series table: rights, owners in a cluster, and HA pairs.
 
 use crate::access::client::{HttpClient, encode_form, now_ms, repeat};
-use crate::access::support::{PATIENCE_S, StrobeSetup, TestStrobe};
+use crate::access::support::{StrobeSetup, TestStrobe};
 use serde_json::{Value, json};
 use strobe_store::RemoteSeries;
 use strobe_tests::{pause, wait};
@@ -153,11 +153,11 @@ fn one_replica_of_a_pair_is_accepted_whichever_brokers_they_write_to() {
         assert_eq!(write(1, "b", &[start_ms + 1], 10.0), 202);
         pause(200);
     }
-    wait("the second takes over", PATIENCE_S, || {
+    wait("the second takes over", || {
         assert_eq!(write(0, "a", &[1000], 1000.0), 400);
         write(1, "b", &[start_ms - 1, start_ms + 2], 100.0) == 204
     });
-    wait("the first is dropped", PATIENCE_S, || write(0, "a", &[start_ms], 1.0) == 202);
+    wait("the first is dropped", || write(0, "a", &[start_ms], 1.0) == 202);
 
     assert_eq!(
         clients[2].write_series(&[series(&[("__replica__", "a")], &[start_ms], 7.0)]).status,

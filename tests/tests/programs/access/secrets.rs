@@ -1,9 +1,7 @@
 //! Passwords from the environment and from systemd credentials reach their servers, and nothing else.
 
 use crate::access::client::repeat;
-use crate::access::support::{
-    PATIENCE_S, StrobeSetup, TestStrobe, reserve_address, until_available,
-};
+use crate::access::support::{StrobeSetup, TestStrobe, reserve_address, until_available};
 use serde_json::json;
 use std::io::{BufRead, BufReader};
 use std::net::{TcpListener, TcpStream};
@@ -19,7 +17,7 @@ fn redis_and_its_sentinel_get_passwords_that_are_stored_nowhere() {
         let mut command = Command::new("redis-server");
         command.arg(file).args(args).current_dir(folder.path());
         let server = Process::start_logged(&mut command, &folder.path().join("redis.log"));
-        wait("it listens", PATIENCE_S, || TcpStream::connect(address).is_ok());
+        wait("it listens", || TcpStream::connect(address).is_ok());
         server
     };
     let (redis, sentinel) = (reserve_address(), reserve_address());
@@ -40,13 +38,13 @@ fn redis_and_its_sentinel_get_passwords_that_are_stored_nowhere() {
         "redis+sentinel://{sentinel}/main?password_file=credential:redis&sentinel_password_file=env:SENTINEL"
     );
     let share = || strobe.command(&["cluster", "share", &url]);
-    let wait_for_refusal = |text| wait(text, PATIENCE_S, || share().unwrap_err().contains(text));
+    let wait_for_refusal = |text| wait(text, || share().unwrap_err().contains(text));
 
     wait_for_refusal("LoadCredential=redis:PATH");
     std::fs::write(folder.path().join("redis"), "wrong").unwrap();
     wait_for_refusal("rejected the credentials");
     std::fs::write(folder.path().join("redis"), format!("\u{feff}{MARKER} @/#%\r\n")).unwrap();
-    wait("Redis is attached", PATIENCE_S, || {
+    wait("Redis is attached", || {
         share().is_ok() || strobe.output().contains("now writes to Redis")
     });
     strobe.wait_for_line("now writes to Redis");
@@ -84,7 +82,7 @@ fn a_webhook_gets_its_url_and_its_token() {
     until_available(|| {
         operator.post_json("/api/v2/alerts", &json!([{"labels": {"alertname": "A"}}]))
     });
-    wait("the webhook is called", PATIENCE_S, || request.is_finished());
+    wait("the webhook is called", || request.is_finished());
     let request = request.join().unwrap();
     assert_eq!(request[0], format!("POST /{MARKER} HTTP/1.1"));
     assert!(request.contains(&format!("authorization: Bearer {MARKER}")), "{request:?}");

@@ -1,7 +1,7 @@
 //! A sender put a new `request_id` on each sample. Every request got 204 until the broker ran out of memory.
 
 use crate::access::client::{HttpAnswer, HttpClient, repeat};
-use crate::access::support::{PATIENCE_S, StrobeSetup, TestStrobe, reserve_address};
+use crate::access::support::{StrobeSetup, TestStrobe, reserve_address};
 use std::ops::Range;
 use std::process::Command;
 use strobe_tests::{Folder, Process, binary, escape, wait};
@@ -58,7 +58,7 @@ fn a_refusal_at_any_broker_of_a_cluster_raises_the_default_alert() {
 
     let client = first.with_key(&key);
     let alert = r#"count(ALERTS{alertname="SeriesRefused", alertstate="firing", broker="3"})"#;
-    wait("the alert fires", PATIENCE_S, || value(&client, alert) == "1");
+    wait("the alert fires", || value(&client, alert) == "1");
 }
 
 #[test]
@@ -94,7 +94,7 @@ fn strobe_up_works_with_little_address_space_and_limits_its_series_to_fit() {
         let mut strobe = Process::start_logged(&mut command, &log);
 
         let client = HttpClient::new(&address);
-        wait("the host's samples arrive", PATIENCE_S, || {
+        wait("the host's samples arrive", || {
             assert!(strobe.is_running(), "{:?}", std::fs::read_to_string(&log));
             value(&client, "count(node_load1)") == "1"
         });

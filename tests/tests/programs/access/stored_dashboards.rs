@@ -1,7 +1,7 @@
 //! Dashboards in the real programs: rights, history, replication, provisioning and backups.
 
 use crate::access::client::{HttpClient, repeat};
-use crate::access::support::{PATIENCE_S, StrobeSetup, TestStrobe, until_available};
+use crate::access::support::{StrobeSetup, TestStrobe, until_available};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use strobe_tests::{Folder, run, wait};
@@ -104,14 +104,14 @@ fn a_cluster_shares_saved_and_provisioned_dashboards_even_without_a_quorum() {
     std::thread::scope(|scope| {
         for client in [&first, &second, &third] {
             let is_decided = move || matches!(save(client, "Shop", 1), 200 | 409);
-            scope.spawn(move || wait("the edit is decided", PATIENCE_S, is_decided));
+            scope.spawn(move || wait("the edit is decided", is_decided));
         }
     });
     assert_eq!(first.json("dashboards/get?uid=shop")["version"], 2);
 
     write_file(&files, "file.json", r#"{"uid": "file", "title": "Edited"}"#);
     write_file(&files, "broken.json", "{\n\n,");
-    wait("the files are reloaded", PATIENCE_S, || {
+    wait("the files are reloaded", || {
         all[0].broker.signal(Signal::SIGHUP);
         titles(&third.json("dashboards")) == ["Edited", "Large", "Shop"]
     });
@@ -130,7 +130,7 @@ fn no_dashboard_is_saved_while_an_older_broker_is_a_member() {
     let setup = StrobeSetup { env: &[("STROBE_TEST_PREVIOUS", "1")], ..StrobeSetup::default() };
     let mut older = TestStrobe::start_with("member-without-dashboards", &setup);
     founder.command(&["cluster", "init", "--address", &founder.quic]).expect("a cluster of one");
-    wait("the broker joins", PATIENCE_S, || {
+    wait("the broker joins", || {
         let Ok(token) = founder.command(&["cluster", "token"]) else { return false };
         let join = ["cluster", "join", &founder.quic, "--address", &older.quic, "--token", &token];
         older.command(&join).is_ok()

@@ -1,7 +1,7 @@
 //! A running Strobe that asks for sign-in: in one process, apart, or as a cluster.
 
 use crate::access::client::{HttpAnswer, HttpClient, encode_form, full_path, repeat};
-pub(crate) use crate::access::client::{PATIENCE_S, now_ms, until_available};
+pub(crate) use crate::access::client::{now_ms, until_available};
 use serde_json::Value;
 use std::path::Path;
 use std::process::Command;
@@ -95,7 +95,7 @@ impl TestStrobe {
         for other in others {
             // An election may come between the token and its use.
             let join = ["cluster", "join", &first.quic, "--address", &other.quic, "--token"];
-            wait("the broker joins", PATIENCE_S, || {
+            wait("the broker joins", || {
                 let token = first.command(&["cluster", "token"]);
                 token.and_then(|token| other.command(&[&join[..], &[&token]].concat())).is_ok()
             });
@@ -130,7 +130,7 @@ impl TestStrobe {
     /// Waits for a line of output with `text`, and returns the rest of the last such line.
     pub(crate) fn wait_for_line(&self, text: &str) -> String {
         let rest = || Some(self.output().rsplit_once(text)?.1.split_once('\n')?.0.to_owned());
-        wait(text, PATIENCE_S, || rest().is_some());
+        wait(text, || rest().is_some());
         rest().expect("it was just there")
     }
 
@@ -144,7 +144,7 @@ impl TestStrobe {
     pub(crate) fn owner(&self, method: &str, path: &str, params: &[(&str, &str)]) -> HttpAnswer {
         let (method, path, query) = (method.to_owned(), full_path(path), encode_form(params));
         let request = ApiRequest { method, path, query, ..ApiRequest::default() };
-        let limit = Duration::from_secs(PATIENCE_S);
+        let limit = strobe_tests::WAIT_LIMIT;
 
         let (status, text) = match strobe_broker::control::ask(self.dir().as_ref(), request, limit)
         {
@@ -203,7 +203,7 @@ impl TestStrobe {
     }
 
     fn wait_for_broker(&mut self) {
-        wait("the broker answers", PATIENCE_S, || {
+        wait("the broker answers", || {
             assert!(self.broker.is_running(), "the broker has ended");
             self.owner("GET", "/-/ready", &[]).status == 200
         });

@@ -2,7 +2,7 @@
 
 use crate::alerts::receiver::{ReceivedMessage, WebhookReceiver, WebhookReply};
 use crate::alerts::reload::firing;
-use crate::alerts::support::{AlertingSetup, PATIENCE_S, TestStrobe, routing_to};
+use crate::alerts::support::{AlertingSetup, TestStrobe, routing_to};
 use serde_json::json;
 use std::collections::BTreeSet;
 use strobe_tests::wait;
@@ -19,7 +19,7 @@ fn a_successor_repeats_only_what_was_under_way_and_a_lost_quorum_is_told() {
     all[1].http.fire(&[json!({ "alertname": "UnderWay" })]);
     hook.wait_for("/ops", |message| message.fires("UnderWay"));
     let mut active = None;
-    wait("a broker does the alerting", PATIENCE_S, || {
+    wait("a broker does the alerting", || {
         active = all.iter().position(|strobe| has_metric(strobe, "alerting_active 1"));
         active.is_some()
     });
@@ -95,9 +95,7 @@ fn a_restored_backup_tells_nobody_until_it_is_resumed() {
         let ended =
             json!([{ "labels": { "alertname": "Before" }, "endsAt": "2020-01-01T00:00:00Z" }]);
         assert_eq!(strobe.http.post_json("/api/v2/alerts", &ended).status, 200);
-        wait("the resolution is queued", PATIENCE_S, || {
-            has_metric(&strobe, "notifications_queued 1")
-        });
+        wait("the resolution is queued", || has_metric(&strobe, "notifications_queued 1"));
         assert!(!hook.messages("/ops").iter().any(|message| message.resolves("Before")));
 
         strobe.command(&["alerts", "resume"]).unwrap();
@@ -153,7 +151,7 @@ fn a_follower_that_would_not_send_is_a_problem() {
     second.command_line.extend(["--set", "broker.alerts.send=false"].map(str::to_owned));
     second.restart();
 
-    wait("the status names the broker", PATIENCE_S, || {
+    wait("the status names the broker", || {
         first
             .command(&["status"])
             .is_err_and(|text| text.contains("broker 2 has broker.alerts.send=false"))

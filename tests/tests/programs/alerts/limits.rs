@@ -1,7 +1,7 @@
 //! Rules that are too large or too slow: each is bounded, shown and told.
 
 use crate::alerts::receiver::WebhookReceiver;
-use crate::alerts::support::{AlertingSetup, PATIENCE_S, TestStrobe, routing_to};
+use crate::alerts::support::{AlertingSetup, TestStrobe, routing_to};
 use strobe_tests::wait;
 use strobe_wire::schema::Labels;
 
@@ -57,9 +57,7 @@ fn applying_a_large_file_leaves_little_memory_behind() {
 
     let before_kib = strobe.broker.heap_kib();
     strobe.command(&["rules", "apply", "--yes", &path]).unwrap();
-    wait("the memory is given back", PATIENCE_S, || {
-        strobe.broker.heap_kib() < before_kib + 13 * RULE_COUNT
-    });
+    wait("the memory is given back", || strobe.broker.heap_kib() < before_kib + 13 * RULE_COUNT);
 }
 
 const RULE_COUNT: usize = 4000;

@@ -17,4 +17,4 @@ mod rules;
 mod support;
 
 // The tests of logs share the receiver, and have these of their own.
-use support::{PATIENCE_S, now_ms};
+use support::now_ms;

@@ -2,9 +2,7 @@
 
 use crate::alerts::receiver::{ReceivedMessage, WebhookReceiver, WebhookReply};
 use crate::alerts::reference::amtool;
-use crate::alerts::support::{
-    AlertingSetup, PATIENCE_S, TestStrobe, now_ms, routing_to, until_available,
-};
+use crate::alerts::support::{AlertingSetup, TestStrobe, now_ms, routing_to, until_available};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use strobe_tests::wait;
@@ -98,7 +96,7 @@ fn a_link_works_once_and_fetching_it_does_nothing() {
     let [ack, silence] = ["acknowledgeURL", "silenceURL"].map(|key| token_param(&message, key));
 
     // This alert joins the group, but the reader of the message has not seen it.
-    wait("the clock moves on", PATIENCE_S, || message.at_ms < now_ms());
+    wait("the clock moves on", || message.at_ms < now_ms());
     strobe.http.fire(&[alert("Slow", "later")]);
     for _ in 0..2 {
         let described = strobe.http.json(&format!("{LINK}?{ack}"));
@@ -134,7 +132,7 @@ fn a_cluster_that_is_closed_to_http_obeys_commands_and_links_at_every_broker() {
         token_param(&hook.wait_for("/ops", |message| message.fires("Always")), "acknowledgeURL");
 
     // An attempt that an election cuts short may have used the link all the same.
-    wait("the link is used", PATIENCE_S, || {
+    wait("the link is used", || {
         brokers[1].http.post_form(LINK, &link).text.contains("already been used")
     });
     for (index, strobe) in brokers.iter().enumerate() {
@@ -144,7 +142,7 @@ fn a_cluster_that_is_closed_to_http_obeys_commands_and_links_at_every_broker() {
         assert_eq!(strobe.http.post_form(SILENCES, SILENCE_FORM).status, 403);
 
         let name = format!("Other{index}");
-        wait("the command is obeyed", PATIENCE_S, || {
+        wait("the command is obeyed", || {
             strobe.command(&["silence", "add", &name, "-c", "why"]).is_ok()
         });
         assert!(until_available(|| brokers[0].http.get(SILENCES)).text.contains(&name));

@@ -6,9 +6,7 @@
 
 use crate::alerts::receiver::{ReceivedMessage, WebhookReceiver};
 use crate::alerts::reference::ReferenceServer;
-use crate::alerts::support::{
-    AlertingSetup, HttpClient, PATIENCE_S, TestStrobe, now_ms, until_available,
-};
+use crate::alerts::support::{AlertingSetup, HttpClient, TestStrobe, now_ms, until_available};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
@@ -149,9 +147,7 @@ impl ProofRun<'_> {
     }
 
     fn wait_for_messages(&self, total: usize) {
-        wait(&format!("{}: message {total}", self.name), PATIENCE_S, || {
-            total <= self.messages().len()
-        });
+        wait(&format!("{}: message {total}", self.name), || total <= self.messages().len());
     }
 
     /// After an election, a message may come again. It is dropped only if it has a known id and says so.

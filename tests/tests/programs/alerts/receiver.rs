@@ -1,6 +1,6 @@
 //! A webhook on loopback that notes the time and text of every request, and answers as it is told.
 
-use super::{PATIENCE_S, now_ms};
+use super::now_ms;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -79,7 +79,7 @@ impl WebhookReceiver {
         is_wanted: impl Fn(&ReceivedMessage) -> bool,
     ) -> ReceivedMessage {
         let find = || self.messages(path).into_iter().find(&is_wanted);
-        wait(&format!("the message at {path}"), PATIENCE_S, || find().is_some());
+        wait(&format!("the message at {path}"), || find().is_some());
         find().expect("messages are kept")
     }
 }

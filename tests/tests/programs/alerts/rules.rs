@@ -1,7 +1,7 @@
 //! Rules in a running broker: applied and removed, over a host that dies, and when they fail.
 
 use crate::alerts::receiver::WebhookReceiver;
-use crate::alerts::support::{AlertingSetup, PATIENCE_S, TestStrobe, routing_to};
+use crate::alerts::support::{AlertingSetup, TestStrobe, routing_to};
 use serde_json::{Value, json};
 use strobe_tests::{Process, free_address, query, run, wait};
 use strobe_wire::schema::Labels;
@@ -63,14 +63,12 @@ fn a_rule_from_the_form_fires_holds_through_a_restart_and_ends() {
             && rule["alerts"][0]["value"] == "8.5e+01"
     });
     let visible = compiled["expression"].as_str().unwrap();
-    wait("the visible expression holds too", PATIENCE_S, || {
-        query(&strobe.http.0, visible).len() == 1
-    });
+    wait("the visible expression holds too", || query(&strobe.http.0, visible).len() == 1);
 
     write(&strobe, "heat", 80.0);
     let ended = receiver.wait_for("/ops", |message| message.resolves("Hot"));
     assert_eq!(ended.alerts()[0]["startsAt"], fired.alerts()[0]["startsAt"]);
-    wait("ALERTS has ended", PATIENCE_S, || query(&strobe.http.0, "ALERTS").is_empty());
+    wait("ALERTS has ended", || query(&strobe.http.0, "ALERTS").is_empty());
 
     let save = |body| strobe.http.post_json("/api/strobe/v1/rules/save", &body).status;
     assert_eq!(save(json!({ "name": "hot.yml", "yaml": "groups: 1" })), 400);

@@ -81,7 +81,7 @@ impl TestStrobe {
         first.command(&["cluster", "init", "--address", &first.quic]).expect("a cluster of one");
         for other in others {
             // An election may come between the token and its use.
-            wait("the broker joins", PATIENCE_S, || {
+            wait("the broker joins", || {
                 let join = |token: String| {
                     other.command(&[
                         "cluster",
@@ -98,7 +98,7 @@ impl TestStrobe {
         }
 
         for strobe in &all {
-            wait("all three vote", PATIENCE_S, || {
+            wait("all three vote", || {
                 strobe.http.get("/api/strobe/v1/cluster").text.matches("\"voter\"").count() == 3
             });
             strobe.wait_until_alerting();
@@ -175,7 +175,7 @@ impl HttpClient {
 
     /// Waits until the JSON at `path` is as wanted, and returns it.
     pub(crate) fn wait_for(&self, path: &str, is_wanted: impl Fn(&Value) -> bool) -> Value {
-        poll_until(PATIENCE_S, || match self.json(path) {
+        poll_until(|| match self.json(path) {
             found if is_wanted(&found) => Ok(found),
             found => Err(format!("{path} still answers {found}")),
         })
@@ -217,7 +217,7 @@ impl HttpClient {
 
     fn exchange(&self, request: &[u8]) -> io::Result<String> {
         let mut stream = TcpStream::connect(&self.0)?;
-        stream.set_read_timeout(Some(Duration::from_secs(PATIENCE_S)))?;
+        stream.set_read_timeout(Some(strobe_tests::WAIT_LIMIT))?;
         stream.write_all(request)?;
 
         let mut answer = String::new();
@@ -237,7 +237,7 @@ impl HttpAnswer {
 
 /// Repeats a request for as long as the server is starting or has no leader. It must then succeed.
 pub(crate) fn until_available(request: impl Fn() -> HttpAnswer) -> HttpAnswer {
-    poll_until(PATIENCE_S, || {
+    poll_until(|| {
         let answer = request();
         match answer.status {
             200..300 => Ok(answer),
@@ -269,6 +269,3 @@ fn start_broker(command_line: &[String]) -> Process {
     broker.line();
     broker
 }
-
-/// How long anything is waited for.
-pub(crate) const PATIENCE_S: u64 = 60;

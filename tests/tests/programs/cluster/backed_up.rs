@@ -12,7 +12,7 @@ use strobe_tests::{Folder, pause, run, wait};
 fn a_broker_comes_back_from_its_backup() {
     let mut cluster = Cluster::alone("backup");
     let agents = Agents::start(&cluster, 4);
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     let folder = Folder::new("backup-of-one");
     let (to, dir) = (folder.path().join("one"), cluster.dir(0));
     let to = to.to_str().expect("text");
@@ -25,7 +25,7 @@ fn a_broker_comes_back_from_its_backup() {
     assert!(ok, "{said}{why}");
     let audit = audited(&dir);
     for round in 0..3 {
-        agents.wait_until_all_are_heard(10);
+        agents.wait_until_all_are_heard();
         acknowledged = agents.acknowledged();
         let to = if round == 2 { to.to_owned() } else { format!("{to}-{round}") };
         let (ok, said, why) = run("strobe", &["backup", &to, "--dir", &dir]);
@@ -37,7 +37,7 @@ fn a_broker_comes_back_from_its_backup() {
     assert!(!again.0 && again.2.contains("is not empty"), "{again:?}");
     let private = std::fs::metadata(Path::new(to).join("ca/authority.pem")).expect("it is there");
     assert_eq!(std::os::unix::fs::PermissionsExt::mode(&private.permissions()) & 0o777, 0o600);
-    agents.wait_until_all_are_heard(10);
+    agents.wait_until_all_are_heard();
     let why = run("strobe", &["restore", to, "--dir", &dir]);
     assert!(!why.0 && why.2.contains("is not empty"), "{why:?}");
 
@@ -54,7 +54,7 @@ fn a_broker_comes_back_from_its_backup() {
     let (frames, _) = cluster.assert_stored(&acknowledged);
     assert!(0 < frames);
     cluster.restart(0);
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     let after = audited(&dir);
     let known = |line: &str| after.lines().any(|other| other == line);
     assert!(audit.contains("config") && audit.lines().all(known), "{audit}\n{after}");
@@ -78,7 +78,7 @@ fn a_backup_and_redis_are_everything() {
     let more = ["--set", &store, "--set", class];
     let mut cluster = Cluster::alone_with("backup-redis", &more, |_| {});
     let agents = Agents::start(&cluster, 4);
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     let folder = Folder::new("backup-with-redis");
     let (to, dir) = (folder.path().join("one"), cluster.dir(0));
     let to = to.to_str().expect("text");
@@ -86,7 +86,7 @@ fn a_backup_and_redis_are_everything() {
     assert!(ok, "{said}{why}");
     let count = "count_over_time(node_load1{instance=~\"host.*\"}[1h])";
     let before = cluster.query(0, count).0;
-    wait("there is more than in the backup", 20, || {
+    wait("there is more than in the backup", || {
         let now = cluster.query(0, count).0;
         now.len() == 4 && now.iter().all(|(host, rows)| before.get(host).unwrap_or(&0) + 5 < *rows)
     });
@@ -139,7 +139,7 @@ fn audited(dir: &str) -> String {
 fn a_cluster_comes_back_from_one_backup() {
     let mut cluster = Cluster::start("backups", 3);
     let agents = Agents::start(&cluster, 3);
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     let folder = Folder::new("backup-of-three");
     let to = folder.path().join("of-two");
     let to = to.to_str().expect("text");
@@ -157,11 +157,11 @@ fn a_cluster_comes_back_from_one_backup() {
     let (ok, said, why) = run("strobe", &["restore", to, "--dir", &dir]);
     assert!(ok && said.contains("broker 2 of cluster"), "{said}{why}");
     cluster.restart(1);
-    wait("it leads alone and has all shards", 20, || {
+    wait("it leads alone and has all shards", || {
         let status = cluster.status(1);
         status.leader == Some(2) && status.voters() == 1 && status.shards(2) == 256
     });
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     let hosts = cluster.get(1, "/api/strobe/v1/hosts", "");
     assert_eq!(hosts.as_array().expect("a list").len(), 3, "all are there: {hosts}");
     for (at, from) in [(0, &others[0]), (2, &others[1])] {
@@ -176,8 +176,8 @@ fn a_cluster_comes_back_from_one_backup() {
         let (ok, said, why) = run("strobe", &[&join[..], &["--force"]].concat());
         assert!(ok, "{said}{why}");
     }
-    wait("the others joined", 30, || cluster.status(1).voters() == 3);
-    wait("all of the history is there", 20, || cluster.query(1, &count) == before);
-    agents.wait_until_all_are_heard(30);
+    wait("the others joined", || cluster.status(1).voters() == 3);
+    wait("all of the history is there", || cluster.query(1, &count) == before);
+    agents.wait_until_all_are_heard();
     drop(agents);
 }

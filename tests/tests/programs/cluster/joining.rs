@@ -16,7 +16,7 @@ fn a_new_member_answers_in_full_or_warns() {
 
     for at in 1..3 {
         cluster.grow("joining");
-        wait("an answer without warnings", 30, || {
+        wait("an answer without warnings", || {
             let (values, warnings) = cluster.query(at, &count);
             assert!(values.get("old1") == Some(&60) || !warnings.is_empty(), "{values:?}");
             warnings.is_empty()

@@ -25,7 +25,7 @@ use strobe_wire::shard::capacity;
 fn agents_go_on_whichever_broker_is_killed() {
     let mut cluster = Cluster::start("kill", 3);
     let agents = Agents::start(&cluster, 9);
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     let (mut gaps, mut elections) = (Vec::new(), Vec::new());
     for round in 0..4 {
         let leader = cluster.leader();
@@ -43,8 +43,8 @@ fn agents_go_on_whichever_broker_is_killed() {
         println!("broker {} was killed: agents' gaps {of_round:?}", victim + 1);
         gaps.extend(of_round);
         cluster.restart(victim);
-        cluster.wait_until_balanced(60);
-        agents.wait_until_all_are_heard(30);
+        cluster.wait_until_balanced();
+        agents.wait_until_all_are_heard();
     }
     gaps.sort();
     let worst = *gaps.last().expect("agents were watched");
@@ -67,7 +67,7 @@ fn agents_go_on_whichever_broker_is_killed() {
 fn any_broker_answers_for_all() {
     let mut cluster = Cluster::start("anywhere", 3);
     let agents = Agents::start(&cluster, 6);
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     let all: Vec<String> = (0..6).map(|number| format!("host{number}")).collect();
     let nothing = Vec::<String>::new();
     for at in 0..3 {
@@ -100,7 +100,7 @@ fn any_broker_answers_for_all() {
         assert!(answered, "a host is asked by way of any broker: {asked:?}");
     }
     let mut homes = Vec::new();
-    wait("every agent is where it belongs", 10, || {
+    wait("every agent is where it belongs", || {
         homes = (0..3).map(|at| cluster.sessions(at)).collect::<Vec<usize>>();
         homes.iter().sum::<usize>() == 6
     });
@@ -116,17 +116,17 @@ fn any_broker_answers_for_all() {
     let is_copied = warnings[0].contains("answers, and may lack");
     let wanted = if is_copied { all.len() } else { homes[0] + homes[1] };
     assert_eq!(found.len(), wanted, "{found:?}, {warnings:?}");
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     let (found, warnings) = cluster.query(1, "count by (instance) (node_load1)");
     assert_eq!(found.into_keys().collect::<Vec<_>>(), all, "they are taken by others");
     assert!(warnings.len() == 1 && warnings[0].contains("is not connected"), "{warnings:?}");
 
     cluster.restart(2);
-    cluster.wait_until_balanced(60);
-    agents.wait_until_all_are_heard(30);
+    cluster.wait_until_balanced();
+    agents.wait_until_all_are_heard();
     let acknowledged = agents.stop();
     let count = "count_over_time(node_load1[1h])";
-    wait("every broker is connected to every other one", 20, || {
+    wait("every broker is connected to every other one", || {
         (0..3).all(|at| cluster.query(at, count).1.is_empty())
     });
     let counted: Vec<_> = (0..3).map(|at| cluster.query(at, count).0).collect();
@@ -147,14 +147,14 @@ fn a_dashboard_anywhere_sees_all() {
     let mut cluster = Cluster::start("live", 2);
     let (here, _folder) = cluster.join_here("live", &[]);
     let agents = Agents::start(&cluster, 6);
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     let dashboard = here.subscribe();
     pause(1000);
     let homes = [cluster.sessions(0), cluster.sessions(1)];
     println!("agents of the other brokers: {homes:?}");
     assert!(0 < homes[0] + homes[1]);
     let begun = now();
-    let rows = watch(&dashboard, &agents.hosts(), 5);
+    let rows = watch(&dashboard, &agents.hosts());
     println!("rows of every host after {:?}: {rows:?}", begun.elapsed());
     for host in agents.hosts() {
         let path = "/api/strobe/v1/history".to_owned();
@@ -172,18 +172,18 @@ fn a_dashboard_anywhere_sees_all() {
     let victim = usize::from(homes[0] < homes[1]);
     cluster.kill(victim);
     let begun = now();
-    watch(&dashboard, &agents.hosts(), 12);
+    watch(&dashboard, &agents.hosts());
     println!("and after a broker with {} of them was killed: {:?}", homes[victim], begun.elapsed());
     drop(agents);
     here.stop();
 }
 
-/// Until so many seconds are over or five rows of each host came, one after the other.
-fn watch(dashboard: &Subscription, hosts: &[HostId], seconds: u64) -> BTreeMap<HostId, usize> {
+/// Waits until five rows of each host have come, one after the other.
+fn watch(dashboard: &Subscription, hosts: &[HostId]) -> BTreeMap<HostId, usize> {
     let mut rows: BTreeMap<HostId, usize> = hosts.iter().map(|host| (*host, 0)).collect();
     let begun = now();
     while rows.values().any(|count| *count < 5) {
-        assert!(begun.elapsed() < Duration::from_secs(seconds), "hosts are not seen: {rows:?}");
+        assert!(begun.elapsed() < strobe_tests::WAIT_LIMIT, "hosts are not seen: {rows:?}");
         if let Some(FeedUpdate::Frame(bytes)) = dashboard.recv_timeout(Duration::from_millis(100)) {
             let frame = strobe_wire::frame::open(&bytes).expect("a frame");
             if let Some(count) = rows.get_mut(&frame.header.host)
@@ -201,7 +201,7 @@ fn watch(dashboard: &Subscription, hosts: &[HostId], seconds: u64) -> BTreeMap<H
 fn a_shard_moves_when_told() {
     let cluster = Cluster::start("move", 3);
     let agents = Agents::start(&cluster, 3);
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     let sessions = || -> Vec<usize> { (0..3).map(|at| cluster.sessions(at)).collect() };
     let watch = agents.watch(Duration::from_secs(9));
     let mut at = 3;
@@ -219,8 +219,8 @@ fn a_shard_moves_when_told() {
             assert!(ok && said.contains(&format!("belongs to broker {to}")), "{said}{why}");
         }
         let home = usize::try_from(at).expect("small");
-        wait("they are there", 10, || sessions()[home] == 3);
-        agents.wait_until_all_are_heard(10);
+        wait("they are there", || sessions()[home] == 3);
+        agents.wait_until_all_are_heard();
     }
     assert!(at < 3, "there was room for the first move");
     println!("agents' gaps: {:?}", watch.join().expect("the watch ends"));
@@ -238,10 +238,10 @@ fn a_shard_moves_when_told() {
 fn a_strobe_grows_under_load() {
     let mut cluster = Cluster::alone("grow");
     let agents = Agents::start(&cluster, 5);
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     let first = "min_over_time(timestamp(node_load1)[1h:1s])";
     let mut before = BTreeMap::new();
-    wait("every host has a row behind a whole second", 20, || {
+    wait("every host has a row behind a whole second", || {
         before = cluster.query(0, &format!("floor({first})")).0;
         before.len() == 6
     });
@@ -249,8 +249,8 @@ fn a_strobe_grows_under_load() {
     cluster.init();
     cluster.grow("grow");
     cluster.grow("grow");
-    cluster.wait_until_balanced(60);
-    agents.wait_until_all_are_heard(30);
+    cluster.wait_until_balanced();
+    agents.wait_until_all_are_heard();
     let gaps = watch.join().expect("the watch ends");
     println!("one became three: agents' gaps {gaps:?}");
     assert!(gaps.iter().all(|gap| *gap < GAP_MAX), "{gaps:?}");
@@ -260,7 +260,7 @@ fn a_strobe_grows_under_load() {
         after.retain(|host, _| before.contains_key(host));
         assert_eq!((after, warnings), (before.clone(), vec![]));
     }
-    wait("the hosts of those that joined go on", 20, || {
+    wait("the hosts of those that joined go on", || {
         let fresh = cluster.query(0, "count by (instance) (node_load1 offset 1s)").0;
         let now = cluster.query(0, "sum by (instance) (count_over_time(node_load1[5s]))").0;
         fresh.len() == 8 && ["up2", "up3"].iter().all(|up| now.get(*up).is_some_and(|n| 3 < *n))
@@ -275,7 +275,7 @@ fn a_strobe_grows_under_load() {
 fn a_leader_that_is_cut_off_does_no_harm() {
     let cluster = Cluster::behind_relays("cut", 3);
     let agents = Agents::start(&cluster, 6);
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     for reach in [Reach::All, Reach::Others] {
         let leader = cluster.leader();
         let watch = agents.watch(Duration::from_secs(9));
@@ -290,8 +290,8 @@ fn a_leader_that_is_cut_off_does_no_harm() {
         println!("agents' gaps {gaps:?}");
         assert!(gaps.iter().all(|gap| *gap < CUT_MAX), "{gaps:?}");
         cluster.heal();
-        cluster.wait_until_balanced(60);
-        agents.wait_until_all_are_heard(30);
+        cluster.wait_until_balanced();
+        agents.wait_until_all_are_heard();
     }
     println!("{}", cluster.judge(agents));
 }
@@ -327,20 +327,20 @@ fn operators_are_told() {
     assert!(why.contains("strobe cluster drain 3"), "{why}");
 
     let agents = Agents::start(&cluster, 3);
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     let watch = agents.watch(Duration::from_secs(12));
     let (ok, _, why) = run("strobe", &["cluster", "drain", "3", "--dir", &dir(0)]);
     assert!(ok, "{why}");
     let gaps = watch.join().expect("the watch ends");
     println!("broker 3 was drained: agents' gaps {gaps:?}");
     let left = || !cluster.status(0).members.iter().any(|member| member.id == 3);
-    wait("broker 3 has left", 30, left);
+    wait("broker 3 has left", left);
     let (ok, joined_as, why) = joined(&token);
     assert!(ok && joined_as.contains("broker 4"), "no id is given out twice: {joined_as}{why}");
     drop(agents);
     // Of three voters one is left: nothing is agreed on, and nobody is told that something was or was not.
     let grown = || cluster.status(0).voters() == 3;
-    wait("broker 4 votes", 30, grown);
+    wait("broker 4 votes", grown);
     drop(other);
     cluster.kill(1);
     pause(500);
@@ -378,19 +378,19 @@ fn what_the_brokers_have_to_do_decides_how_many_there_are() {
     );
     let agents = Agents::start(&cluster, 6);
     let said = || std::fs::read_to_string(&told).unwrap_or_default();
-    wait("another broker is asked for", 90, || said().starts_with("out 6 agents exceed 1"));
+    wait("another broker is asked for", || said().starts_with("out 6 agents exceed 1"));
     let findings = cluster.get(0, "/api/strobe/v1/cluster", "");
     let findings = findings["findings"].as_array().expect("a list");
     assert!(findings.iter().any(|found| found["code"] == "scale-out"), "{findings:?}");
     agents.stop();
-    wait("one may go", 90, || said().lines().any(|line| line.starts_with("in 2 brokers")));
+    wait("one may go", || said().lines().any(|line| line.starts_with("in 2 brokers")));
     let line = said().lines().find(|line| line.starts_with("in ")).expect("it was told").to_owned();
     let mut words = line.rsplit(' ');
     let (address, broker) = (words.next().expect("an address"), words.next().expect("a number"));
     let broker: usize = broker.parse().expect("a number");
     assert_eq!(cluster.address(broker - 1), address);
     let other = broker % 3;
-    wait("it has left", 60, || cluster.status(other).voters() == 2);
+    wait("it has left", || cluster.status(other).voters() == 2);
     cluster.stop();
 }
 

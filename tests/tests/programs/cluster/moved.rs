@@ -1,8 +1,8 @@
 //! A broker whose name gets another IP address. The others went on dialling the old one.
 
-use crate::logs::harness::{program_path, wait_for};
+use crate::logs::harness::program_path;
 use std::process::Command;
-use strobe_tests::{Folder, Process, http_get, query, reserve_address};
+use strobe_tests::{Folder, Process, http_get, query, reserve_address, wait};
 
 #[test]
 fn brokers_agents_and_viz_follow_a_name_to_its_new_address() {
@@ -27,7 +27,7 @@ fn brokers_agents_and_viz_follow_a_name_to_its_new_address() {
         |line: String| Process::start_logged(&mut command(&line), &folder.path().join("log"));
     let strobe = |args: &str| {
         let mut printed = String::new();
-        wait_for(args, || {
+        wait(args, || {
             let output = command(&format!("strobe {args}")).output().unwrap();
             printed = String::from_utf8(output.stdout).unwrap();
             output.status.success()
@@ -49,23 +49,23 @@ fn brokers_agents_and_viz_follow_a_name_to_its_new_address() {
         start(format!("{client} --broker {first_name} --token {}", strobe("token create --dir 1")))
     });
     let is_up = || matches!(http_get(&http, "/api/v1/query?query=1"), Ok((200, _)));
-    wait_for("the agent sends", || is_up() && !query(&http, "node_load1").is_empty());
+    wait("the agent sends", || is_up() && !query(&http, "node_load1").is_empty());
 
     assert!(moving.terminate());
     let _moved = start(format!(
         "strobe-broker --dir 1 --broker-listen {}",
         first.replace("127.0.0.1", "127.0.0.2")
     ));
-    wait_for("the status does not hide it", || {
+    wait("the status does not hide it", || {
         let status = strobe("cluster status --dir 2");
         status.contains("did not respond") || status.contains("down")
     });
 
     set_address("127.0.0.2");
-    wait_for("the other broker reaches it", || {
+    wait("the other broker reaches it", || {
         !strobe("query --dir 2 --json node_load1").contains("warnings")
     });
-    wait_for("new samples arrive", || {
+    wait("new samples arrive", || {
         is_up() && !query(&http, "count_over_time(node_load1[2s])").is_empty()
     });
 }

@@ -14,10 +14,10 @@ fn a_renamed_host_has_one_name_at_all_brokers() {
     let names =
         |at: usize| cluster.query(at, "count by (instance) (last_over_time(node_load1[1h]))").0;
     let mut agent = start(&cluster, folder.path(), "old");
-    wait("it has rows", 30, || (0..3).all(|at| names(at) == [("old".to_owned(), 1)].into()));
+    wait("it has rows", || (0..3).all(|at| names(at) == [("old".to_owned(), 1)].into()));
 
     let find_home = || (0..3).find(|at| cluster.sessions(*at) == 1);
-    wait("it is somewhere", 20, || find_home().is_some());
+    wait("it is somewhere", || find_home().is_some());
     let home = find_home().expect("it was there a moment ago");
     let home_id = home as u64 + 1;
     let move_to = |what: &str, to: u64| {
@@ -35,11 +35,11 @@ fn a_renamed_host_has_one_name_at_all_brokers() {
         to
     });
     assert_eq!(move_to("old", to.expect("somebody has room")), Ok(()));
-    wait("it has moved", 20, || cluster.sessions(home) == 0);
+    wait("it has moved", || cluster.sessions(home) == 0);
     assert!(agent.terminate());
 
     let mut agent = start(&cluster, folder.path(), "new");
-    wait("all call it so", 40, || (0..3).all(|at| names(at) == [("new".to_owned(), 1)].into()));
+    wait("all call it so", || (0..3).all(|at| names(at) == [("new".to_owned(), 1)].into()));
     assert!(agent.terminate());
 }
 

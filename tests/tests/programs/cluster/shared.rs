@@ -39,7 +39,7 @@ fn a_dead_brokers_history_is_answered() {
     assert_eq!(redis.calls("hget"), before, "while all are there Redis is not asked");
 
     cluster.lose(0);
-    wait("the others lead", 20, || cluster.status(1).leader.is_some_and(|id| id != 1));
+    wait("the others lead", || cluster.status(1).leader.is_some_and(|id| id != 1));
     for at in 1..3 {
         let (found, warnings) = cluster.query(at, &count);
         assert_eq!(found, all, "asked: {at}");
@@ -56,11 +56,11 @@ fn a_dead_brokers_history_is_answered() {
 
     let (ok, _, why) = run("strobe", &["cluster", "remove", "1", "--dir", &cluster.dir(1)]);
     assert!(ok, "{why}");
-    wait("nobody asks it any more", 10, || cluster.query(1, &count).1.is_empty());
+    wait("nobody asks it any more", || cluster.query(1, &count).1.is_empty());
     assert_eq!(cluster.query(2, &count), (all.clone(), vec![]));
     cluster.kill(1);
     cluster.restart(1);
-    wait("it is back", 20, || cluster.query(1, &count) == (all.clone(), vec![]));
+    wait("it is back", || cluster.query(1, &count) == (all.clone(), vec![]));
 }
 
 /// The same behind the raw retention, where rollups answer: each minute once, also those that the dead
@@ -82,7 +82,7 @@ fn a_dead_brokers_rollups_are_answered() {
     wait_until_all_is_there(&cluster, &[0, 1]);
     let count = format!("count_over_time(node_load1[30m] @ {})", (end_ms - 1_200_000) / 1000);
     let all: BTreeMap<String, u64> = (1..=3).map(|host| (format!("old{host}"), 180)).collect();
-    wait("samples are rolled up", 20, || cluster.query(1, &count).0.len() == 3);
+    wait("samples are rolled up", || cluster.query(1, &count).0.len() == 3);
     assert_eq!(cluster.query(0, &count), (all.clone(), vec![]));
     cluster.lose(0);
     pause(2000);
@@ -113,13 +113,13 @@ fn what_stayed_follows_when_it_is_asked_for() {
     let metric = |state: &str| {
         cluster.metric(0, &format!("strobe_broker_redis_import_segments{{state=\"{state}\"}}"))
     };
-    wait("it writes there", 20, || cluster.metric(0, "strobe_broker_redis_connected") == Some(1));
+    wait("it writes there", || cluster.metric(0, "strobe_broker_redis_connected") == Some(1));
     assert_eq!((metric("left"), metric("moved")), (Some(0), Some(0)), "it stays");
     let (ok, said, why) = share(&[]);
     assert!(ok && said.contains("already uses that Redis"), "{said}{why}");
     let (ok, said, why) = share(&["--import"]);
     assert!(ok && said.contains("already uses that Redis"), "{said}{why}");
-    wait("it is there", 30, || metric("moved") > Some(0) && metric("left") == Some(0));
+    wait("it is there", || metric("moved") > Some(0) && metric("left") == Some(0));
     assert!(redis.calls("hset") > 0, "blocks were written");
     let kept = std::fs::read_to_string(format!("{dir}/shared-store")).expect("it is kept");
     assert!(kept.trim_end().ends_with("import"), "after a restart too: {kept}");
@@ -141,7 +141,7 @@ fn a_strobe_grows_onto_a_redis() {
         }
     });
     let agents = Agents::start(&cluster, 4);
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     let why = run(
         "strobe",
         &["cluster", "init", "--store", "redis://127.0.0.1:1/0", "--dir", &cluster.dir(0)],
@@ -153,13 +153,13 @@ fn a_strobe_grows_onto_a_redis() {
     // What was imported is marked: it goes on after a restart, which takes its agents a moment.
     cluster.grow("onto");
     cluster.grow("onto");
-    cluster.wait_until_balanced(60);
-    agents.wait_until_all_are_heard(30);
+    cluster.wait_until_balanced();
+    agents.wait_until_all_are_heard();
     let gaps = watch.join().expect("the watch ends");
     println!("one became three on Redis: agents' gaps {gaps:?}");
     assert!(gaps.iter().all(|gap| *gap < super::GAP_MAX), "{gaps:?}");
     let left = "strobe_broker_redis_import_segments{state=\"left\"}";
-    wait("the old history is in Redis", 30, || cluster.metric(0, left) == Some(0));
+    wait("the old history is in Redis", || cluster.metric(0, left) == Some(0));
     let moved = cluster.metric(0, "strobe_broker_redis_import_segments{state=\"moved\"}");
     assert!(0 < moved.expect("it is counted"), "nothing was moved");
     let count = format!("count_over_time(node_load1[2h] @ {})", (end_ms - 5_000) / 1000);
@@ -173,16 +173,16 @@ fn a_strobe_grows_onto_a_redis() {
 
     cluster.keep_logs();
     let acknowledged = agents.stop();
-    wait("the hosts of the first one are known to the others", 30, || {
+    wait("the hosts of the first one are known to the others", || {
         redis.calls("hgetall") > 0 && cluster.query(1, "count(node_load1)").1.is_empty()
     });
     pause(11_000);
     let (frames, twice) = cluster.while_stopped(|cluster| cluster.assert_stored(&acknowledged));
     assert_eq!(twice, 0, "of {frames} frames");
     cluster.lose(0);
-    wait("the others lead", 20, || cluster.status(1).leader.is_some_and(|id| id != 1));
+    wait("the others lead", || cluster.status(1).leader.is_some_and(|id| id != 1));
     for at in 1..3 {
-        wait("the two are connected", 20, || {
+        wait("the two are connected", || {
             old(&cluster, at).1.iter().all(|warning| warning.contains("broker 1 "))
         });
         let (found, warnings) = old(&cluster, at);
@@ -214,14 +214,14 @@ fn one_command_gives_a_redis_to_all_brokers() {
     assert!(!ok && why.contains("Broker 2 uses it too."), "{said}{why}");
     assert!(why.contains("Broker 3 (") && why.contains("run the command again"), "{why}");
     cluster.restart(2);
-    wait("it is back", 20, || cluster.query(0, "count(node_load1)").1.is_empty());
+    wait("it is back", || cluster.query(0, "count(node_load1)").1.is_empty());
     let (ok, said, why) = apply();
     assert!(!ok && why.contains("no Redis at broker 3"), "{said}{why}");
 
     let (ok, said, why) = share();
     assert!(ok && said.contains("Broker 3 uses it too."), "{said}{why}");
     let mut last = (false, String::new(), String::new());
-    wait("it is taken", 20, || {
+    wait("it is taken", || {
         last = apply();
         last.0
     });
@@ -234,7 +234,7 @@ fn one_command_gives_a_redis_to_all_brokers() {
 fn a_dead_brokers_newest_rows_are_taken_in() {
     let redis = Server::start();
     let mut cluster = Cluster::sharing("taken", (3, &["--store", &redis.url()]), |_, _| {});
-    cluster.wait_until_balanced(60);
+    cluster.wait_until_balanced();
     let folder = Folder::new("taken-config");
     let file = folder.path().join("fleet.toml");
     std::fs::write(&file, "[broker]\ndurability = \"wal+redis\"\n").expect("writable");
@@ -243,7 +243,7 @@ fn a_dead_brokers_newest_rows_are_taken_in() {
     let (ok, said, why) = run("strobe", &[&apply[..], &[&cluster.dir(0)]].concat());
     assert!(ok, "{said}{why}");
     let agents = Agents::start(&cluster, 9);
-    agents.wait_until_all_are_heard(60);
+    agents.wait_until_all_are_heard();
     pause(5_000);
     let dead = (0..3).max_by_key(|at| cluster.sessions(*at)).expect("three");
     let had = cluster.sessions(dead);
@@ -260,13 +260,13 @@ fn a_dead_brokers_newest_rows_are_taken_in() {
     cluster.lose(dead);
     let left = |cluster: &Cluster| cluster.query(alive[0], &count).0;
     assert_ne!(left(&cluster), all, "what it had is gone");
-    wait("its rows are taken in", 60, || left(&cluster) == all);
+    wait("its rows are taken in", || left(&cluster) == all);
     assert_eq!(cluster.query(alive[1], &count).0, all);
     let id = (dead + 1).to_string();
     let remove = ["cluster", "remove", &id, "--dir", &cluster.dir(alive[0])];
     let (ok, _, why) = run("strobe", &remove);
     assert!(ok, "{why}");
-    wait("nobody asks it any more", 20, || {
+    wait("nobody asks it any more", || {
         alive.iter().all(|at| cluster.query(*at, &count) == (all.clone(), vec![]))
     });
     // Whoever took them in has them, and is not in need of Redis for it.
@@ -277,7 +277,7 @@ fn a_dead_brokers_newest_rows_are_taken_in() {
 }
 
 fn wait_until_all_is_there(cluster: &Cluster, brokers: &[usize]) {
-    wait("everything is in Redis", 60, || {
+    wait("everything is in Redis", || {
         brokers.iter().all(|at| {
             let metric = |name: &str| cluster.metric(*at, &format!("strobe_broker_redis_{name}"));
             metric("lag_segments") == Some(0)

@@ -7,7 +7,7 @@ use crate::model::lines::LineMap;
 use crate::support::redis::now_ms;
 use crate::support::{Agents, Cluster};
 use nix::sys::signal::Signal;
-use site::{Acknowledged, CopySite, PATIENCE_S};
+use site::{Acknowledged, CopySite};
 use std::collections::BTreeMap;
 use std::fs;
 use std::hash::{BuildHasher, RandomState};
@@ -40,7 +40,7 @@ fn push_noise(site: &CopySite, at: usize, mebibytes: usize) {
     for batch in 0..mebibytes {
         let lines =
             LineMap((0..16).map(|line| (text((batch, line)), now_ms() - 7_200_000)).collect());
-        wait("it is stored", PATIENCE_S, || lines.push_as(&site.http[at], stream) == 204);
+        wait("it is stored", || lines.push_as(&site.http[at], stream) == 204);
     }
     site.command(at, "logs compact");
 }
@@ -93,7 +93,7 @@ fn disks_are_lost_in_the_middle_of_writes() {
     // An agent sends again what was stored but not acknowledged, so no row that a query has seen may go.
     let mut rows = Default::default();
     let await_rows = |site: &CopySite, at, (query, before): &(String, BTreeMap<String, u64>)| {
-        wait("the agents' rows are there", PATIENCE_S, || {
+        wait("the agents' rows are there", || {
             let after = site.cluster.query(at, query).0;
             before.iter().all(|(host, count)| after.get(host) >= Some(count))
         });
@@ -101,7 +101,7 @@ fn disks_are_lost_in_the_middle_of_writes() {
 
     for round in 0..rounds {
         let [gone, stays, third] = [0, 1, 2].map(|step| (round * 2 + step) % 3);
-        agents.wait_until_all_are_heard(PATIENCE_S);
+        agents.wait_until_all_are_heard();
         sent.send_to_each(&site.http);
         let id = site.id(gone);
 
@@ -187,7 +187,7 @@ fn copies_are_turned_on_later_and_avoid_a_full_disk_and_their_own_rack() {
     // With `wal`, the last second is not known to be in the copy.
     site.cluster.lose(0);
     let await_warning =
-        |text: &str| wait(text, PATIENCE_S, || site.warnings(1).iter().all(|it| it.contains(text)));
+        |text: &str| wait(text, || site.warnings(1).iter().all(|it| it.contains(text)));
     await_warning("its copy on broker 3 answers");
     pause(500);
     sent.assert_at(&site.http[1]);
@@ -197,7 +197,7 @@ fn copies_are_turned_on_later_and_avoid_a_full_disk_and_their_own_rack() {
 
     site.await_text(1, "cluster copies", "broker 2 has room for only 0 MiB");
     sent.send_to_each(&site.http[1..]);
-    wait("the alert's series rises", PATIENCE_S, || {
+    wait("the alert's series rises", || {
         (1..3).any(|at| {
             !site
                 .cluster
@@ -208,7 +208,7 @@ fn copies_are_turned_on_later_and_avoid_a_full_disk_and_their_own_rack() {
     });
     site.await_text(1, "cluster copies 1 --forget-losses", "no longer warn");
     site.assert_has(1, &sent);
-    wait("the copies are removed", PATIENCE_S, || {
+    wait("the copies are removed", || {
         files_in(site.cluster.dir(2) + "/copies").flat_map(files_in).count() == 0
     });
 }
@@ -231,7 +231,7 @@ fn encrypted_copies_are_repaired_and_outlive_a_change_of_keys() {
     let original = files_in(site.cluster.dir(0) + "/logs/segments").max().unwrap();
     let intact = fs::read(&original).ok();
     let await_intact = |path: &dyn Fn() -> Option<PathBuf>| {
-        wait("it is intact", PATIENCE_S, || path().and_then(|it| fs::read(it).ok()) == intact)
+        wait("it is intact", || path().and_then(|it| fs::read(it).ok()) == intact)
     };
     await_intact(&|| copied_log_segment(&site, 1));
     fs::write(copied_log_segment(&site, 1).unwrap(), "noise").unwrap();
@@ -244,7 +244,7 @@ fn encrypted_copies_are_repaired_and_outlive_a_change_of_keys() {
     assert!(site.command(0, "encryption retire").contains("lacks the newest key"));
     share_keys();
     for (at, key) in keys.iter().enumerate() {
-        wait("the old key is retired", PATIENCE_S, || {
+        wait("the old key is retired", || {
             site.command(at, "encryption retire");
             fs::exists(format!("{key}.retired")).unwrap()
         });
@@ -270,7 +270,7 @@ fn a_copy_that_has_lost_a_file_does_not_pass_for_complete() {
 
     // A segment is not missed before the manifest lists it, nor while a stand-in from the restart has a link to it.
     let copies = PathBuf::from(site.cluster.dir(1)).join("copies");
-    wait("the copy depends on its segment", PATIENCE_S, || {
+    wait("the copy depends on its segment", || {
         let mut manifests = files_in(&copies).flat_map(|copy| fs::read(copy.join("manifest")));
         manifests.any(|manifest| String::from_utf8_lossy(&manifest).contains("logs/segments"))
             && files_in(copies.join("stand-ins")).next().is_none()
@@ -281,13 +281,9 @@ fn a_copy_that_has_lost_a_file_does_not_pass_for_complete() {
         fs::remove_file(segment).unwrap();
     }
     site.cluster.lose(0);
-    wait("queries warn", PATIENCE_S, || {
-        site.warnings(2).iter().all(|it| it.contains("files are missing"))
-    });
+    wait("queries warn", || site.warnings(2).iter().all(|it| it.contains("files are missing")));
     site.remove(2, "1");
-    wait("they go on warning", PATIENCE_S, || {
-        site.warnings(2).iter().all(|it| it.contains("data up to"))
-    });
+    wait("they go on warning", || site.warnings(2).iter().all(|it| it.contains("data up to")));
     assert!(
         files_in(site.cluster.dir(1) + "/copies")
             .any(|path| path.extension().is_some_and(|it| it == "damaged"))
@@ -302,7 +298,7 @@ fn an_older_cluster_gets_copies_once_all_brokers_are_upgraded() {
     site.await_text(0, "cluster copies 2", "runs an older version");
 
     (1..3).for_each(|at| site.cluster.upgrade(at));
-    site.cluster.wait_until_balanced(PATIENCE_S);
+    site.cluster.wait_until_balanced();
     assert!(site.command(0, "cluster copies").contains("keeps 1 copy"));
     site.await_text(0, "cluster copies 2", "now keeps 2");
     site.await_copies(0, 3);

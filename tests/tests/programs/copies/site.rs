@@ -46,13 +46,11 @@ impl CopySite {
     }
 
     pub(crate) fn await_text(&self, at: usize, args: &str, text: &str) {
-        wait(&format!("`{args}` prints {text:?}"), PATIENCE_S, || {
-            self.command(at, args).contains(text)
-        });
+        wait(&format!("`{args}` prints {text:?}"), || self.command(at, args).contains(text));
     }
 
     pub(crate) fn await_copies(&self, at: usize, count: usize) {
-        wait("the copies are complete", PATIENCE_S, || {
+        wait("the copies are complete", || {
             are_settled(&self.cluster.get(at, "/api/strobe/v1/cluster", ""), count)
         });
     }
@@ -67,7 +65,7 @@ impl CopySite {
         let is_stored_there = |stream: &u64| {
             let (before, probe) =
                 (stored(), LineMap([(format!("probe {stream}"), now_ms() - 86_400_000)].into()));
-            wait("a push is stored", PATIENCE_S, || probe.push_as(&self.http[at], *stream) == 204);
+            wait("a push is stored", || probe.push_as(&self.http[at], *stream) == 204);
             stored() > before
         };
         (0..64).find(is_stored_there).expect("it owns a stream")
@@ -91,7 +89,7 @@ impl CopySite {
 
     /// Waits for answers without warnings, and checks them.
     pub(crate) fn assert_has(&self, at: usize, sent: &Acknowledged) {
-        wait("the warnings end", PATIENCE_S, || self.warnings(at) == ["", ""]);
+        wait("the warnings end", || self.warnings(at) == ["", ""]);
         sent.assert_at(&self.http[at]);
     }
 }
@@ -116,7 +114,7 @@ impl Acknowledged {
 
     pub(crate) fn send_to_each(&mut self, addresses: &[String]) {
         for address in addresses.iter().cycle().take(9) {
-            wait("a write is acknowledged", PATIENCE_S, || self.send(address) == [true; 2]);
+            wait("a write is acknowledged", || self.send(address) == [true; 2]);
         }
     }
 
@@ -143,5 +141,3 @@ pub(crate) fn are_settled(overview: &Value, count: usize) -> bool {
     std::collections::BTreeSet::from_iter(settled.map(|copy| copy["partner"].as_u64())).len()
         == count
 }
-
-pub(crate) const PATIENCE_S: u64 = 90;

@@ -2,7 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a failure here is a failed test")]
 
-use super::site::{Acknowledged, CopySite, PATIENCE_S};
+use super::site::{Acknowledged, CopySite};
 use super::{PEER, files_in};
 use crate::model::lines::{LineAnswer, LineMap};
 use crate::support::now;
@@ -25,7 +25,7 @@ fn roll_back(site: &mut CopySite, at: usize, sent: &mut Acknowledged) {
     site.cluster.kill(at);
     assert!(Command::new("cp").args(["-a", &dir, &snapshot]).status().unwrap().success());
     site.cluster.restart(at);
-    site.cluster.wait_until_balanced(PATIENCE_S);
+    site.cluster.wait_until_balanced();
     sent.send_to_each(&site.http);
 
     // The others hear twice a second how far it has written.
@@ -48,11 +48,11 @@ fn an_old_disk_without_a_copy_catches_up_and_its_loss_is_shown_for_good() {
     later.send_to_each(&site.http);
     site.cluster.kill(2);
     site.cluster.restart(2);
-    wait("all brokers warn", PATIENCE_S, || {
+    wait("all brokers warn", || {
         (0..3).flat_map(|at| site.warnings(at)).all(|text| text.contains("lost with broker 3"))
     });
     site.await_text(0, "cluster copies --forget-losses", "no longer warn");
-    wait("the warnings end", PATIENCE_S, || site.warnings(0) == ["", ""]);
+    wait("the warnings end", || site.warnings(0) == ["", ""]);
     assert!(later.writers.iter().all(|writer| writer.missing(&site.http[0]).is_empty()));
 }
 
@@ -72,7 +72,7 @@ fn the_snapshot_of_a_running_broker_is_noticed_in_a_quiet_cluster() {
     site.cluster.lose(at);
     fs::rename(snapshot, dir).unwrap();
     site.cluster.restart(at);
-    wait("all brokers warn", PATIENCE_S, || {
+    wait("all brokers warn", || {
         (0..3).flat_map(|at| site.warnings(at)).all(|text| text.contains("lost with broker"))
     });
 }
@@ -113,12 +113,12 @@ fn a_drained_and_a_removed_broker_refuse_writes_and_are_not_ready() {
     sent.send_to_each(&site.http);
 
     site.command(0, "cluster drain 3");
-    wait("it has left", PATIENCE_S, || readiness(&site, 2).contains("no longer a member"));
+    wait("it has left", || readiness(&site, 2).contains("no longer a member"));
     site.cluster.kill(2);
     site.cluster.restart(2);
     assert_eq!(sent.send(&site.http[2]), [false; 2]);
     assert!(readiness(&site, 2).starts_with("503"));
-    wait("it has heard that it has left", PATIENCE_S, || {
+    wait("it has heard that it has left", || {
         let warnings = site.warnings(2);
         assert!(warnings.iter().all(|text| !text.is_empty()), "{warnings:?}");
         warnings.iter().all(|text| text.contains("no longer a member"))
@@ -128,7 +128,7 @@ fn a_drained_and_a_removed_broker_refuse_writes_and_are_not_ready() {
     // It is down while it is removed, so only the others can tell it.
     site.cluster.lose(2);
     site.cluster.join_anew(2, 0);
-    site.cluster.wait_until_balanced(PATIENCE_S);
+    site.cluster.wait_until_balanced();
     site.cluster.kill(2);
     site.await_text(0, "cluster remove 4 --force", "no longer a member");
     site.cluster.restart(2);
@@ -153,14 +153,14 @@ fn a_push_that_timed_out_at_a_paused_broker_is_stored_once() {
     site.cluster.signal(0, Signal::SIGSTOP);
     std::thread::scope(|scope| {
         scope.spawn(|| lines.push_as(&site.http[0], stream));
-        wait("another broker takes it", PATIENCE_S, || lines.push_as(&site.http[1], stream) == 204);
+        wait("another broker takes it", || lines.push_as(&site.http[1], stream) == 204);
         site.cluster.signal(0, Signal::SIGCONT);
     });
-    site.cluster.wait_until_balanced(PATIENCE_S);
-    wait("a late repeat is taken", PATIENCE_S, || lines.push_as(&site.http[2], stream) == 204);
+    site.cluster.wait_until_balanced();
+    wait("a late repeat is taken", || lines.push_as(&site.http[2], stream) == 204);
 
     let range = time_ms - 60_000..time_ms + 1;
-    wait("the warnings end", PATIENCE_S, || site.warnings(1) == ["", ""]);
+    wait("the warnings end", || site.warnings(1) == ["", ""]);
     lines.compare(&LineAnswer::ask(&site.http[1], &range).unwrap(), &range, "a broker");
 }
 
@@ -175,7 +175,7 @@ fn a_push_that_is_repeated_while_its_owner_is_down_is_warned_of() {
 
     site.cluster.kill(0);
     for lines in [&repeated, &new] {
-        wait("another broker takes it", PATIENCE_S, || lines.push_as(&site.http[1], stream) == 204);
+        wait("another broker takes it", || lines.push_as(&site.http[1], stream) == 204);
     }
     site.cluster.restart(0);
 
@@ -185,14 +185,14 @@ fn a_push_that_is_repeated_while_its_owner_is_down_is_warned_of() {
             format!("/loki/api/v1/query_range?query=%7Bservice_name%3D~%22.%2B%22%7D&{range}");
         http_get(address, &query).map(|(_, text)| text).unwrap_or_default()
     };
-    wait("all brokers warn", PATIENCE_S, || {
+    wait("all brokers warn", || {
         site.http.iter().all(|address| answer(address, time_ms).contains("may be stored twice"))
     });
     assert!(!answer(&site.http[2], time_ms + 300_000).contains("twice"));
 
     site.cluster.kill(1);
     site.cluster.restart(1);
-    wait("it is remembered", PATIENCE_S, || answer(&site.http[2], time_ms).contains("twice"));
+    wait("it is remembered", || answer(&site.http[2], time_ms).contains("twice"));
 }
 
 #[test]
@@ -203,7 +203,7 @@ fn a_partner_that_failed_earlier_is_taken_again_when_no_other_is_left() {
     site.cluster.signal(1, Signal::SIGSTOP);
     site.await_text(0, "cluster copies", "broker 1: 1 MiB, with a complete copy on broker 3");
     site.cluster.signal(1, Signal::SIGCONT);
-    site.cluster.wait_until_balanced(PATIENCE_S);
+    site.cluster.wait_until_balanced();
 
     site.cluster.kill(2);
     let killed = now();
@@ -234,10 +234,10 @@ fn rules_resolve_while_a_copy_answers_for_a_lost_broker() {
     let mut sent = Acknowledged::new();
     site.await_copies(0, 3);
     sent.send_to_each(&site.http);
-    wait("both fire", PATIENCE_S, || firing(&site) == 2);
+    wait("both fire", || firing(&site) == 2);
     site.cluster.kill(2);
     sent.send_to_each(&site.http[..2]);
-    wait("both resolve", PATIENCE_S, || firing(&site) == 0);
+    wait("both resolve", || firing(&site) == 0);
     assert!(site.warnings(0).iter().all(|text| text.contains("its copy")));
 }
 
@@ -321,7 +321,7 @@ fn a_join_under_a_shorter_retention_is_refused_unless_the_loss_is_allowed() {
 fn a_join_names_the_silences_machines_and_keys_that_it_discards() {
     let cluster = CopySite::start("discards", ["copies=1"; 3]).cluster;
     let site = crate::archive::start("", |_| {});
-    wait("the silence is stored", PATIENCE_S, || {
+    wait("the silence is stored", || {
         site.command(0, "silence add DiskFull --for 2h --comment racks");
         site.command(0, "silence").contains("racks")
     });

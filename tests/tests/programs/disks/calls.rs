@@ -52,8 +52,8 @@ fn a_sync_that_fails_is_believed() {
     let (program, note) = failing(folder.path(), 0, &["fdatasync:error=EIO:when=60..62"]);
     let cluster = Cluster::of_programs("sync-fails", &[program], |_, _| {});
     let agents = Agents::start(&cluster, 4);
-    wait("its syncs fail", 40, || 3 <= injected(&note, "fdatasync"));
-    agents.wait_until_all_are_heard(30);
+    wait("its syncs fail", || 3 <= injected(&note, "fdatasync"));
+    agents.wait_until_all_are_heard();
     let (file, again) = failed_first(&note);
     assert!(file.contains("/store/wal/") && again == 0, "{file} was synced {again} times more");
     println!("{} frames, each once", judge(cluster, agents));
@@ -71,17 +71,17 @@ fn syncs_that_fail_end_no_cluster() {
     let cluster = Cluster::of_programs("syncs-fail", &programs, |_, _| {});
     let agents = Agents::start(&cluster, 4);
     for (at, (_, note)) in made.iter().take(2).enumerate() {
-        wait("the control plane's syncs fail", 60, || {
+        wait("the control plane's syncs fail", || {
             // Changes, to have something synced; whether they are agreed on now is not asked.
             drop(run("strobe", &["cluster", "token", "--dir", &cluster.dir(at)]));
             2 <= injected(note, "fdatasync")
         });
-        wait("it is one of three again", 30, || {
+        wait("it is one of three again", || {
             let status = cluster.brokers[at].status();
             status.is_some_and(|status| status.leader.is_some() && status.voters() == 3)
         });
     }
-    cluster.wait_until_balanced(60);
-    agents.wait_until_all_are_heard(30);
+    cluster.wait_until_balanced();
+    agents.wait_until_all_are_heard();
     println!("{} frames, each once", judge(cluster, agents));
 }

@@ -39,7 +39,7 @@ fn a_broker_whose_clock_steps_stays_one_of_three() {
     let programs = [broker(&[], &[]), broker(&before, &[]), broker(&[], &[])];
     let cluster = Cluster::of_programs("clock-of-a-broker", &programs, |_, _| {});
     let agents = Agents::start(&cluster, 6);
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     let leader = cluster.leader();
     let shards: Vec<u64> = (1..=3).map(|id| cluster.status(0).shards(id)).collect();
     for by in STEPS {
@@ -47,14 +47,14 @@ fn a_broker_whose_clock_steps_stays_one_of_three() {
         cluster.keep_logs();
         step(&clock, by);
         pause(1500);
-        agents.wait_until_all_are_heard(20);
+        agents.wait_until_all_are_heard();
         assert_eq!(cluster.leader(), leader, "{by}: elected anew");
         let then: Vec<u64> = (1..=3).map(|id| cluster.status(0).shards(id)).collect();
         assert_eq!(then, shards, "{by}: shards moved");
     }
     cluster.keep_logs();
     step(&clock, "+0");
-    agents.wait_until_all_are_heard(20);
+    agents.wait_until_all_are_heard();
     println!("{} frames, each once", judge(cluster, agents));
 }
 
@@ -68,19 +68,19 @@ fn rows_of_an_agent_whose_clock_steps_have_the_right_time() {
     let (before, clock) = faked(folder.path(), "agent");
     step(&clock, "+3h");
     let mut agent = stepped(&cluster, folder.path(), &before);
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     let rows = || cluster.query(0, "count_over_time(node_load1{instance=\"stepped\"}[5m])").0;
     let count = || rows().get("stepped").copied().unwrap_or(0);
-    wait("its rows are there", 20, || 3 < count());
+    wait("its rows are there", || 3 < count());
     let lost =
         || cluster.metric(0, "strobe_broker_frames_lost_total{reason=\"time\"}").unwrap_or(0);
     for by in STEPS {
         let had = count();
         step(&clock, by);
-        wait(by, 15, || had + 3 < count());
+        wait(by, || had + 3 < count());
         step(&clock, "+0");
         let had = count();
-        wait("its rows go on", 15, || had + 2 < count());
+        wait("its rows go on", || had + 2 < count());
     }
     assert_eq!((lost(), cluster.query(0, "count(node_load1)").0[""]), (0, 3));
     assert!(agent.terminate(), "it ends well");

@@ -17,7 +17,7 @@ fn cut(name: &str, brokers: usize, cut: usize, times: usize) -> u64 {
     });
     let disk = disk.into_inner().expect("the broker has its disk");
     let agents = Agents::start(&cluster, 5);
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     for cycle in 0..times {
         pause(1100 + 170 * cycle as u64);
         cluster.keep_logs();
@@ -27,7 +27,7 @@ fn cut(name: &str, brokers: usize, cut: usize, times: usize) -> u64 {
         cluster.kill(cut);
         disk.turn_on();
         cluster.restart(cut);
-        agents.wait_until_all_are_heard(30);
+        agents.wait_until_all_are_heard();
     }
     judge(cluster, agents)
 }

@@ -89,7 +89,7 @@ impl Disk {
 
     /// The power is back: nobody has a file of it open.
     pub(crate) fn turn_on(&self) {
-        wait("it can be unmounted", 10, || do_it("umount", &[&text(&self.at)]).is_ok());
+        wait("it can be unmounted", || do_it("umount", &[&text(&self.at)]).is_ok());
         // Another test's mount namespace may still hold the dead file system, and the same image would mount that again.
         let image = self.image.as_deref().expect("it has one");
         let copy = image.with_extension("copy");

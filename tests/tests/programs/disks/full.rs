@@ -16,7 +16,7 @@ fn a_full_disk_stops_acknowledgements_and_nothing_else() {
     });
     let disk = disk.into_inner().expect("made");
     let agents = Agents::start(&cluster, 3);
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     disk.fill();
     wait_for_silence(&agents);
     assert_eq!(cluster.query(0, "count(node_load1)").0[""], 3, "it answers");
@@ -26,7 +26,7 @@ fn a_full_disk_stops_acknowledgements_and_nothing_else() {
     assert_eq!(cluster.query(0, past).0[""], 3, "it starts and answers");
     wait_for_silence(&agents);
     disk.clear();
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     println!("{} frames, each once", judge(cluster, agents));
 }
 
@@ -44,9 +44,9 @@ fn a_full_disk_is_no_reason_to_leave_a_cluster() {
     });
     let disk = disk.into_inner().expect("made");
     let agents = Agents::start(&cluster, 6);
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     disk.fill();
-    wait("it takes no frames", 20, || cluster.metric(1, "strobe_broker_storing") == Some(0));
+    wait("it takes no frames", || cluster.metric(1, "strobe_broker_storing") == Some(0));
     // What is agreed on meanwhile is on its disk too, in room of its own: two of three are enough for the
     // others, so it is asked itself.
     let changes = |times| {
@@ -59,14 +59,14 @@ fn a_full_disk_is_no_reason_to_leave_a_cluster() {
     changes(10);
     cluster.kill(1);
     cluster.restart(1);
-    wait("it is one of three again", 30, || {
+    wait("it is one of three again", || {
         let status = cluster.brokers[1].status();
         status.is_some_and(|status| status.leader.is_some() && status.voters() == 3)
     });
     cluster.join_token(1);
     assert_eq!(cluster.query(1, "count(count_over_time(node_load1[1h]))").0[""], 6);
     disk.clear();
-    cluster.wait_until_balanced(60);
-    agents.wait_until_all_are_heard(30);
+    cluster.wait_until_balanced();
+    agents.wait_until_all_are_heard();
     println!("{} frames, each once", judge(cluster, agents));
 }

@@ -26,7 +26,7 @@ fn judge(mut cluster: Cluster, agents: Agents) -> u64 {
     let acknowledged = agents.stop();
     let brokers = cluster.count();
     let count = "sum by (instance) (count_over_time(node_load1[9d]))";
-    wait("all are asked", 30, || (0..brokers).all(|at| cluster.query(at, count).1.is_empty()));
+    wait("all are asked", || (0..brokers).all(|at| cluster.query(at, count).1.is_empty()));
     let counted: Vec<_> = (0..brokers).map(|at| cluster.query(at, count).0).collect();
     cluster.stop();
     let dirs: Vec<String> = (0..brokers).map(|at| cluster.dir(at)).collect();
@@ -64,7 +64,7 @@ fn assert_stored(dirs: &[String], acknowledged: &BTreeMap<HostId, u64>) -> u64 {
 fn wait_for_silence(agents: &Agents) {
     let (begun, mut last, mut since) = (now(), agents.acknowledged(), now());
     while since.elapsed() < Duration::from_millis(2500) {
-        assert!(begun.elapsed() < Duration::from_secs(20), "something is still acknowledged");
+        assert!(begun.elapsed() < strobe_tests::WAIT_LIMIT, "something is still acknowledged");
         pause(50);
         let seen = agents.acknowledged();
         if seen != last {

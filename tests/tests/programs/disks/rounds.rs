@@ -24,7 +24,7 @@ fn fill_up(round: u64) -> usize {
         let args = [&args[..], &["--listen", &http, "--broker-listen", &link]].concat();
         let process = Process::start("strobe", &args);
         let is_ready = || http_get(&http, "/-/ready").is_ok_and(|(status, _)| status == 200);
-        wait("it is ready", 30, is_ready);
+        wait("it is ready", is_ready);
         process
     };
     let mut process = begin();
@@ -38,7 +38,7 @@ fn fill_up(round: u64) -> usize {
             assert!(sent < 100, "round {round}: it is never full");
         }
         disk.clear();
-        wait("it takes samples again", 20, || writer.send(&http));
+        wait("it takes samples again", || writer.send(&http));
     }
     if round.is_multiple_of(2) {
         assert!(process.terminate(), "SIGTERM ends it well");

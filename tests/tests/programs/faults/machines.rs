@@ -19,7 +19,7 @@ fn machines_whose_network_loses_cuts_and_resets() {
         let arguments = ["--store", &url, "--durability", "wal+redis"];
         let mut cluster = Cluster::on_machines(segment, 3, &arguments);
         let agents = Agents::start(&cluster, 6);
-        agents.wait_until_all_are_heard(30);
+        agents.wait_until_all_are_heard();
         for fault in ["lossy", "one-way", "refusing", "Redis reset"] {
             let leader = cluster.leader();
             let others = [(leader + 1) % 3, (leader + 2) % 3];
@@ -52,11 +52,11 @@ fn machines_whose_network_loses_cuts_and_resets() {
             assert!(met.iter().all(|met| 0 < *met), "{fault} hit nobody: {met:?}");
             let most = if fault == "Redis reset" { AWAY_MAX } else { lasting };
             assert!(gaps.iter().all(|gap| *gap < most), "{fault}: {gaps:?}");
-            cluster.wait_until_balanced(30);
-            agents.wait_until_all_are_heard(10);
+            cluster.wait_until_balanced();
+            agents.wait_until_all_are_heard();
             cluster.keep_logs();
         }
-        wait("the brokers are with Redis again", 30, || {
+        wait("the brokers are with Redis again", || {
             (0..3).all(|at| cluster.metric(at, "strobe_broker_redis_connected") == Some(1))
         });
         let resets = "strobe_broker_redis_failures_total{reason=\"unreachable\"}";
@@ -66,10 +66,10 @@ fn machines_whose_network_loses_cuts_and_resets() {
         let (frames, twice) = cluster.while_stopped(|cluster| cluster.assert_stored(&acknowledged));
         let count = "count_over_time(node_load1[1h])";
         let all = || cluster.query(1, count);
-        wait("everybody is heard again", 30, || all().1.is_empty() && all().0.len() == 6);
+        wait("everybody is heard again", || all().1.is_empty() && all().0.len() == 6);
         let all = all().0;
         cluster.lose(0);
-        wait("the others answer for it, by what Redis has", 60, || {
+        wait("the others answer for it, by what Redis has", || {
             cluster.query(1, count).0 == all && cluster.query(2, count).0 == all
         });
         println!("{frames} frames were acknowledged, none is lost; {twice} are in two logs");

@@ -12,10 +12,10 @@ use strobe_tests::{pause, wait};
 fn five_brokers_split_in_three_without_a_majority() {
     let cluster = Cluster::behind_relays("split", 5);
     let agents = Agents::start(&cluster, 10);
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     let watch = agents.watch(Duration::from_secs(10));
     split(&cluster, &[&[0, 3], &[1, 4], &[2]]);
-    wait("nobody leads", 8, || (0..5).all(|at| cluster.status(at).leader.is_none()));
+    wait("nobody leads", || (0..5).all(|at| cluster.status(at).leader.is_none()));
     let (found, warnings) = cluster.query(2, "count by (instance) (node_load1)");
     assert_eq!(warnings.len(), 4, "the others are missed: {warnings:?}");
     println!("the one that is alone answers for {} hosts", found.len());
@@ -26,11 +26,11 @@ fn five_brokers_split_in_three_without_a_majority() {
     cluster.heal();
     cluster.leader();
     println!("healed: one leads again after {:?}", begun.elapsed());
-    cluster.wait_until_balanced(30);
+    cluster.wait_until_balanced();
     let gaps = watch.join().expect("the watch ends");
     println!("agents' gaps in healing {gaps:?}");
     assert!(gaps.iter().all(|gap| *gap < GAP_MAX), "{gaps:?}");
-    agents.wait_until_all_are_heard(10);
+    agents.wait_until_all_are_heard();
     println!("{}", cluster.judge(agents));
 }
 
@@ -40,7 +40,7 @@ fn five_brokers_split_in_three_without_a_majority() {
 fn brokers_that_are_heard_one_way_only() {
     let cluster = Cluster::behind_relays("one-way", 3);
     let agents = Agents::start(&cluster, 6);
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     for case in ["leader to one", "one to the leader", "leader to all"] {
         let leader = cluster.leader();
         let (one, other) = ((leader + 1) % 3, (leader + 2) % 3);
@@ -59,8 +59,8 @@ fn brokers_that_are_heard_one_way_only() {
         println!("{case}: agents' gaps {gaps:?}");
         assert!(gaps.iter().all(|gap| *gap < GAP_MAX), "{case}: {gaps:?}");
         cluster.heal();
-        cluster.wait_until_balanced(30);
-        agents.wait_until_all_are_heard(10);
+        cluster.wait_until_balanced();
+        agents.wait_until_all_are_heard();
         cluster.keep_logs();
     }
     println!("{}", cluster.judge(agents));
@@ -72,7 +72,7 @@ fn brokers_that_are_heard_one_way_only() {
 fn a_network_that_loses_delays_and_reorders() {
     let cluster = Cluster::behind_relays("weather", 3);
     let agents = Agents::start(&cluster, 6);
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     let jitter = Duration::from_millis(200);
     let bad = Weather { lost: 50, twice: 20, jitter, ..Weather::FINE };
     // Three brokers' heartbeats and six agents' rows want about 30 KB/s.
@@ -85,8 +85,8 @@ fn a_network_that_loses_delays_and_reorders() {
         assert!(gaps.iter().all(|gap| *gap < BAD_MAX), "{what}: {gaps:?}");
     }
     cluster.heal();
-    cluster.wait_until_balanced(30);
-    agents.wait_until_all_are_heard(10);
+    cluster.wait_until_balanced();
+    agents.wait_until_all_are_heard();
     println!("{}", cluster.judge(agents));
 }
 
@@ -96,7 +96,7 @@ fn a_network_that_loses_delays_and_reorders() {
 fn an_owner_that_only_agents_missed() {
     let cluster = Cluster::behind_relays("missed", 3);
     let agents = Agents::start(&cluster, 8);
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     for at in 0..3 {
         let watch = agents.watch(Duration::from_secs(8));
         cluster.hide_from_agents(at);
@@ -115,7 +115,7 @@ fn an_owner_that_only_agents_missed() {
 fn a_partition_that_comes_and_goes() {
     let cluster = Cluster::behind_relays("flap", 3);
     let agents = Agents::start(&cluster, 6);
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     let watch = agents.watch(Duration::from_secs(15));
     for turn in 0..8 {
         let victim = if turn % 3 == 2 { (turn + 1) % 3 } else { cluster.leader() };
@@ -128,8 +128,8 @@ fn a_partition_that_comes_and_goes() {
     let gaps = watch.join().expect("the watch ends");
     println!("agents' gaps {gaps:?}");
     assert!(gaps.iter().all(|gap| *gap < BAD_MAX), "{gaps:?}");
-    cluster.wait_until_balanced(30);
-    agents.wait_until_all_are_heard(10);
+    cluster.wait_until_balanced();
+    agents.wait_until_all_are_heard();
     println!("{}", cluster.judge(agents));
 }
 

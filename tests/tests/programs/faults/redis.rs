@@ -27,8 +27,8 @@ fn a_redis_that_fails_is_not_felt() {
     let cluster = Cluster::sharing("redis", (2, &["--store", &url]), history);
     let (here, folder) = cluster.join_here("redis", &["--store", &url]);
     let agents = Agents::start(&cluster, 6);
-    agents.wait_until_all_are_heard(30);
-    wait("history is in Redis", 30, || watched.blocks() >= 2);
+    agents.wait_until_all_are_heard();
+    wait("history is in Redis", || watched.blocks() >= 2);
     let before = watched.blocks();
     let (hosts, view) = (agents.hosts(), here.subscribe());
     for fault in ["nothing", "hung", "killed", "full", "empty"] {
@@ -49,8 +49,8 @@ fn a_redis_that_fails_is_not_felt() {
         assert!(gaps.iter().all(|gap| *gap < NO_GAP), "{fault}: {gaps:?}");
         cluster.keep_logs();
     }
-    wait("Redis has it all again", 30, || watched.blocks() >= before);
-    wait("the brokers are with it", 30, || {
+    wait("Redis has it all again", || watched.blocks() >= before);
+    wait("the brokers are with it", || {
         (0..2).all(|at| {
             let metric = |name: &str| cluster.metric(at, &format!("strobe_broker_redis_{name}"));
             metric("connected") == Some(1) && metric("lag_segments") == Some(0)
@@ -76,14 +76,14 @@ fn a_redis_cluster_that_fails_loses_nothing() {
     };
     let cluster = Cluster::sharing("redis-cluster", (3, &["--store", &url]), history);
     let agents = Agents::start(&cluster, 6);
-    agents.wait_until_all_are_heard(30);
+    agents.wait_until_all_are_heard();
     let well = || {
         (0..3).all(|at| {
             let metric = |name: &str| cluster.metric(at, &format!("strobe_broker_redis_{name}"));
             metric("connected") == Some(1) && metric("lag_segments") == Some(0)
         })
     };
-    wait("the brokers are with it", 30, well);
+    wait("the brokers are with it", well);
     let before = redis.blocks();
     assert!(12 <= before, "four hosts of each broker: {before}");
     let mut primaries: Vec<usize> = (0..6).filter(|at| redis.is_primary(*at)).collect();
@@ -107,8 +107,8 @@ fn a_redis_cluster_that_fails_loses_nothing() {
     let gaps = watch.join().expect("the watch ends");
     println!("agents' gaps {gaps:?}");
     assert!(gaps.iter().all(|gap| *gap < NO_GAP), "{gaps:?}");
-    wait("Redis has it all again", 30, || before <= redis.blocks());
-    wait("the brokers are with it again", 30, well);
+    wait("Redis has it all again", || before <= redis.blocks());
+    wait("the brokers are with it again", well);
     let old = "count_over_time(node_load1{instance=~\"old.*\"}[3h])";
     for at in 0..3 {
         let (found, warnings) = cluster.query(at, old);
@@ -157,9 +157,9 @@ impl Watched {
             let text = server.tell(&["info", "replication"]);
             text.contains("role:master") || text.contains("master_link_status:up")
         };
-        wait("the replicas follow", 20, || servers.iter().all(linked));
+        wait("the replicas follow", || servers.iter().all(linked));
         let sentinels: Vec<_> = (0..3).map(|_| RedisProcess::sentinel(port, 1000)).collect();
-        wait("the Sentinels know each other", 30, || {
+        wait("the Sentinels know each other", || {
             let known = |port: u16| tell(port, &["info", "sentinel"]);
             sentinels.iter().all(|sentinel| known(sentinel.port()).contains("slaves=2,sentinels=3"))
         });
@@ -175,7 +175,7 @@ impl Watched {
     fn primary(&self) -> usize {
         let ask = ["sentinel", "get-master-addr-by-name", "main"];
         let mut found = None;
-        wait("a primary that answers", 20, || {
+        wait("a primary that answers", || {
             let named = tell(self.sentinels[0].port(), &ask);
             let port = named.lines().nth(1).and_then(|port| port.parse().ok());
             found = self.servers.iter().position(|server| Some(server.port()) == port);
@@ -251,17 +251,17 @@ impl Sharded {
             servers[at].tell(&["cluster", "addslotsrange", slots[0], slots[1]]);
         }
         let all = |what: &str| servers.iter().all(|s| s.tell(&["cluster", "info"]).contains(what));
-        wait("six nodes", 20, || all("cluster_known_nodes:6"));
+        wait("six nodes", || all("cluster_known_nodes:6"));
         for at in 3..6 {
             let id = servers[at - 3].tell(&["cluster", "myid"]).trim().to_owned();
-            wait("a replica knows its primary", 20, || {
+            wait("a replica knows its primary", || {
                 servers[at].tell(&["cluster", "replicate", &id]).starts_with("OK")
             });
         }
         let linked =
             |s: &Server| s.tell(&["info", "replication"]).contains("master_link_status:up");
-        wait("the replicas follow", 30, || servers[3..].iter().all(linked));
-        wait("the Cluster stands", 20, || all("cluster_state:ok"));
+        wait("the replicas follow", || servers[3..].iter().all(linked));
+        wait("the Cluster stands", || all("cluster_state:ok"));
         Self { servers, buses, files }
     }
 
@@ -297,7 +297,7 @@ impl Sharded {
 
     /// Three primaries beside these.
     fn wait_for_primaries(&self, what: &str, but: &[usize]) {
-        wait(what, 20, || {
+        wait(what, || {
             let others = (0..6).filter(|at| !but.contains(at));
             others.filter(|at| self.is_primary(*at)).count() == 3
         });

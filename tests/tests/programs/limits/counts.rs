@@ -2,8 +2,8 @@
 
 use super::{LOGQL, PROMQL, ask, push_lines, strobe};
 use crate::access::client::HttpClient;
-use crate::copies::site::{CopySite, PATIENCE_S};
-use crate::logs::harness::{Server, wait_for};
+use crate::copies::site::CopySite;
+use crate::logs::harness::Server;
 use crate::model::lines::{LineAnswer, LineMap};
 use crate::support::redis::now_ms;
 use serde_json::json;
@@ -27,7 +27,7 @@ fn deltas([start_ms, end_ms]: [i64; 2], value: u64) -> serde_json::Value {
 
 fn send_deltas(address: &str, span_ms: [i64; 2], value: u64) {
     let body = deltas(span_ms, value);
-    wait("the deltas are stored", PATIENCE_S, || {
+    wait("the deltas are stored", || {
         HttpClient::new(address).post_json("/v1/metrics", &body).status == 200
     });
 }
@@ -48,7 +48,7 @@ fn increases(address: &str) -> Vec<f64> {
 fn a_delta_that_is_resent_after_its_owner_died_counts_once() {
     for (settings, extra_max) in [("durability=wal+peer", 0.0), ("copies=1", 60.0)] {
         let mut site = CopySite::start("deltas", [settings; 3]);
-        site.cluster.wait_until_balanced(PATIENCE_S);
+        site.cluster.wait_until_balanced();
         let start_ms = now_ms() - 20_000;
         send_deltas(&site.http[1], [start_ms, start_ms + 5_000], 1_000_000);
         send_deltas(&site.http[1], [start_ms + 5_000, start_ms + 10_000], 60);
@@ -58,11 +58,11 @@ fn a_delta_that_is_resent_after_its_owner_died_counts_once() {
         let later_ms = now_ms();
         send_deltas(&site.http[1], [start_ms + 10_000, later_ms], 7);
         site.cluster.restart(0);
-        site.cluster.wait_until_balanced(PATIENCE_S);
+        site.cluster.wait_until_balanced();
         send_deltas(&site.http[1], [later_ms, now_ms()], 3);
 
         pause(100);
-        wait("the warnings end", PATIENCE_S, || site.cluster.query(1, "jobs_total").1.is_empty());
+        wait("the warnings end", || site.cluster.query(1, "jobs_total").1.is_empty());
         let found = increases(&site.http[1]);
         let is_right = |total: &f64| (1_000_070.0..=1_000_070.0 + extra_max).contains(total);
         assert!(found.len() == 9 && found.iter().all(is_right), "{settings}: {found:?}");
@@ -73,7 +73,7 @@ fn a_delta_that_is_resent_after_its_owner_died_counts_once() {
 #[test]
 fn deltas_count_once_through_quick_restarts() {
     let mut site = CopySite::start("restarted-deltas", ["copies=1"; 3]);
-    site.cluster.wait_until_balanced(PATIENCE_S);
+    site.cluster.wait_until_balanced();
     let mut end_ms = now_ms();
     let mut send = |address: &str, value| {
         pause(20);
@@ -87,7 +87,7 @@ fn deltas_count_once_through_quick_restarts() {
         (0..3).for_each(|next| send(&site.http[(at + next) % 3], 1));
     }
 
-    wait("the warnings end", PATIENCE_S, || site.cluster.query(1, "jobs_total").1.is_empty());
+    wait("the warnings end", || site.cluster.query(1, "jobs_total").1.is_empty());
     let found = increases(&site.http[1]);
     let is_right = |total: &f64| (1_000_009.0..=1_000_012.0).contains(total);
     assert!(found.len() == 9 && found.iter().all(is_right), "{found:?}");
@@ -97,7 +97,7 @@ fn deltas_count_once_through_quick_restarts() {
 #[test]
 fn a_broker_takes_no_deltas_until_it_knows_their_owners() {
     let mut site = CopySite::start("unconfirmed-deltas", ["copies=1"; 3]);
-    site.cluster.wait_until_balanced(PATIENCE_S);
+    site.cluster.wait_until_balanced();
     (0..3).for_each(|at| site.cluster.kill(at));
     site.cluster.restart(0);
 
@@ -109,7 +109,7 @@ fn a_broker_takes_no_deltas_until_it_knows_their_owners() {
     }
     (1..3).for_each(|at| site.cluster.restart(at));
     send_deltas(&site.http[0], span_ms, 1);
-    wait("the warnings end", PATIENCE_S, || site.cluster.query(1, "jobs_total").1.is_empty());
+    wait("the warnings end", || site.cluster.query(1, "jobs_total").1.is_empty());
     assert_eq!(increases(&site.http[1]), [1.0; 9]);
 }
 
@@ -130,9 +130,9 @@ fn lines_that_are_resent_after_their_owner_died_for_good_count_once() {
             site.await_copies(1, 2);
         }
         lines.0.insert(format!("new {is_removed}"), time_ms);
-        wait("another broker takes it", PATIENCE_S, || lines.push_as(&site.http[1], stream) == 204);
+        wait("another broker takes it", || lines.push_as(&site.http[1], stream) == 204);
         let answer = || LineAnswer::ask(&site.http[2], &range).unwrap();
-        wait("the warnings end", PATIENCE_S, || answer().warnings.is_empty());
+        wait("the warnings end", || answer().warnings.is_empty());
         lines.compare(&answer(), &range, "a broker");
     }
 }
@@ -174,7 +174,7 @@ fn a_second_value_for_a_time_is_counted_and_can_be_asked_for() {
     let time_ms = now_ms() - 60_000;
     write(&server, &[(time_ms, 1.0), (time_ms + 1, 2.0)]);
     let body = write(&server, &[(time_ms, 1.0), (time_ms + 1, 5.0), (time_ms + 2, 3.0)]);
-    wait_for("it is counted", || {
+    wait("it is counted", || {
         http_get(&server.http, "/metrics").unwrap().1.contains("samples_conflicting_total 1\n")
     });
 

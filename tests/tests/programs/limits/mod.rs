@@ -21,7 +21,7 @@ fn strobe(server: &Server, args: &[&str]) -> (bool, String) {
 fn push_lines(server: &Server, service: &str, lines: impl Iterator<Item = (i64, String)>) {
     let values = Vec::from_iter(lines.map(|(ms, text)| json!([format!("{ms}000000"), text])));
     let body = json!({"streams": [{"stream": {"service_name": service}, "values": values}]});
-    crate::logs::harness::wait_for("the lines are stored", || {
+    strobe_tests::wait("the lines are stored", || {
         HttpClient::new(&server.http).post_json("/loki/api/v1/push", &body).status == 204
     });
 }

@@ -1,9 +1,9 @@
 //! A changed retention, and the files that settings name.
 
 use super::{DAY_MS, HOUR_MS, LOGQL, ask, push_lines, strobe};
-use crate::logs::harness::{Server, wait_for};
+use crate::logs::harness::Server;
 use crate::support::redis::now_ms;
-use strobe_tests::{Folder, pause, run};
+use strobe_tests::{Folder, pause, run, wait};
 
 const RULES: &str = "broker.logs.retention_rules";
 
@@ -39,26 +39,26 @@ fn a_dropped_rule_deletes_nothing_until_a_rollback_is_too_late() {
     std::fs::write(&file, "[broker]\nquery_series = 5000\n").unwrap();
     let printed = config(&server, &["apply", file.to_str().unwrap(), "--reason", "test"]);
     assert!(printed.contains("audit: 300") && printed.contains("deletes from"), "{printed}");
-    wait_for("the wait is shown", || is_waiting(&server));
+    wait("the wait is shown", || is_waiting(&server));
 
     server.program.kill();
     server.restart();
-    wait_for("the wait goes on", || is_waiting(&server));
+    wait("the wait goes on", || is_waiting(&server));
     super::restore_from_backup(&mut server, &format!("{}/backup", folder.text()));
-    wait_for("the wait is restored", || is_waiting(&server));
+    wait("the wait is restored", || is_waiting(&server));
     strobe(&server, &["logs", "compact"]);
     assert_eq!(line_count(&server), Some(300.0));
     config(&server, &["rollback"]);
-    wait_for("nothing waits", || !is_waiting(&server));
+    wait("nothing waits", || !is_waiting(&server));
     assert_eq!(line_count(&server), Some(300.0));
 
     // The same text with --now ends the wait.
     config(&server, &["unset", RULES]);
-    wait_for("the wait is shown", || is_waiting(&server));
+    wait("the wait is shown", || is_waiting(&server));
     std::fs::write(&file, config(&server, &["show"])).unwrap();
     let printed = config(&server, &["apply", file.to_str().unwrap(), "--reason", "test", "--now"]);
     assert!(printed.contains("ends the waits"), "{printed}");
-    wait_for("the lines expire", || line_count(&server).is_none());
+    wait("the lines expire", || line_count(&server).is_none());
 }
 
 #[test]
@@ -66,15 +66,15 @@ fn a_retention_that_a_restart_shortens_waits_too() {
     let folder = Folder::new("limits-restart");
     let mut server = Server::start(&folder, &[]);
     push_lines(&server, "audit", [(now_ms() - 3 * DAY_MS, "login".to_owned())].into_iter());
-    wait_for("the retention is saved", || server.dir.join("retention-wait").exists());
+    wait("the retention is saved", || server.dir.join("retention-wait").exists());
     server.program.stop();
 
     server.program.command().args(["--logs-retention", "1d"]);
     server.restart();
-    wait_for("the wait is shown", || is_waiting(&server));
+    wait("the wait is shown", || is_waiting(&server));
     assert_eq!(line_count(&server), Some(1.0));
     assert!(strobe(&server, &["store", "resume-expiry"]).0);
-    wait_for("the line expires", || line_count(&server).is_none());
+    wait("the line expires", || line_count(&server).is_none());
 }
 
 #[test]
@@ -87,14 +87,14 @@ fn a_rule_for_a_level_is_suggested_and_takes_only_that_level() {
 
     let printed = config(&server, &["set", RULES, r#"{level="debug"}=1h"#, "--now"]);
     assert!(printed.contains(r#"write {detected_level="debug"}"#), "{printed}");
-    wait_for("the status has the advice", || {
+    wait("the status has the advice", || {
         strobe(&server, &["status"]).1.contains("matches no stream")
     });
     pause(1000);
     assert_eq!(line_count(&server), Some(3.0));
 
     config(&server, &["set", RULES, r#"{detected_level="debug"}=1h"#, "--now"]);
-    wait_for("the debug line expires", || line_count(&server) == Some(2.0));
+    wait("the debug line expires", || line_count(&server) == Some(2.0));
 }
 
 #[test]

@@ -1,13 +1,13 @@
 //! What a person learns when a size limit binds.
 
 use super::{DAY_MS, LOGQL, PROMQL, ask, push_lines, strobe};
-use crate::logs::harness::{Server, wait_for};
+use crate::logs::harness::Server;
 use crate::support::redis::now_ms;
 use std::hash::{BuildHasher, RandomState};
 use strobe_broker::remote_write::encode;
 use strobe_store::RemoteSeries;
 use strobe_tests::ledger::post_remote_write;
-use strobe_tests::{Folder, http_get};
+use strobe_tests::{Folder, http_get, wait};
 use strobe_wire::schema::Labels;
 
 fn alerts(server: &Server) -> String {
@@ -39,14 +39,14 @@ fn a_backfill_over_the_limit_keeps_every_day_and_says_what_it_has_thinned() {
     // A start seals at once.
     server.program.stop();
     server.restart();
-    wait_for("the limit has cut", || strobe(&server, &["status"]).1.contains("goes to noise"));
+    wait("the limit has cut", || strobe(&server, &["status"]).1.contains("goes to noise"));
     let stored_bytes = || {
         let metrics = http_get(&server.http, "/metrics").unwrap().1;
         let value =
             metrics.lines().find_map(|line| line.strip_prefix("strobe_broker_segment_bytes "));
         value.unwrap().parse::<u64>().unwrap()
     };
-    wait_for("the store fits", || stored_bytes() <= 16 << 20);
+    wait("the store fits", || stored_bytes() <= 16 << 20);
 
     let count = |window: &str| {
         ask(&server.http, PROMQL, &format!("sum(count_over_time(noise[{window}]))"), end_ms + 1000)
@@ -57,7 +57,7 @@ fn a_backfill_over_the_limit_keeps_every_day_and_says_what_it_has_thinned() {
 
     assert!(!strobe(&server, &["status"]).0);
     assert!(strobe(&server, &["store", "space"]).1.contains("noise"));
-    wait_for("the alert names the metric", || {
+    wait("the alert names the metric", || {
         alerts(&server).contains("The most space goes to noise.")
     });
 }
@@ -86,7 +86,7 @@ fn a_flood_of_logs_is_named_and_only_its_own_queries_warn() {
         );
     }
     strobe(&server, &["logs", "compact"]);
-    wait_for("the limit has cut", || strobe(&server, &["status"]).1.contains("goes to flood"));
+    wait("the limit has cut", || strobe(&server, &["status"]).1.contains("goes to flood"));
 
     let count = |service: &str| {
         let query = format!("sum(count_over_time({{service_name=\"{service}\"}}[1h]))");
@@ -95,7 +95,7 @@ fn a_flood_of_logs_is_named_and_only_its_own_queries_warn() {
     assert_eq!(count("audit"), (Some(300.0), String::new()));
     assert!(count("flood").1.contains("broker.logs.size_max"));
     assert!(strobe(&server, &["store", "space"]).1.contains("flood"));
-    wait_for("the alert names the service", || {
+    wait("the alert names the service", || {
         alerts(&server).contains("The most space goes to flood.")
     });
 }

@@ -3,9 +3,9 @@
 use crate::access::client::{HttpClient, now_ms, until_available};
 use crate::access::support::{StrobeSetup, TestStrobe};
 use crate::alerts::receiver::WebhookReceiver;
-use crate::logs::harness::{Server, numbered, wait_for};
+use crate::logs::harness::{Server, numbered};
 use serde_json::{Value, json};
-use strobe_tests::Folder;
+use strobe_tests::{Folder, wait};
 
 #[test]
 fn a_line_in_a_file_reaches_a_webhook_with_its_text_and_a_link() {
@@ -67,7 +67,7 @@ fn a_new_pattern_and_a_surge_reach_a_webhook_with_their_lines() {
     let agent = server.agent(&folder, "web1", &["--labels", "team=web"]);
     agent.append("shop.log", &numbered(0..3));
     let counted = "sum(strobe_log_pattern_lines_total)";
-    wait_for("the service is known", || server.metric(counted) == Some(3));
+    wait("the service is known", || server.metric(counted) == Some(3));
     let error = "ERROR cannot open the cart 4711: connection refused";
     agent.append("shop.log", &[error.to_owned(), "request 9 was served".to_owned()]);
 
@@ -90,7 +90,7 @@ fn a_new_pattern_and_a_surge_reach_a_webhook_with_their_lines() {
 
     // A service without `based_on` of history cannot surge.
     let past = "count(strobe_log_pattern_lines_total offset 30s)";
-    wait_for("the service has a history", || server.metric(past).is_some());
+    wait("the service has a history", || server.metric(past).is_some());
     agent.append("shop.log", &numbered(100..600));
     let message = receiver.wait_for("/", |message| message.fires("Surge"));
     let alert = &message.alerts()[0];
@@ -111,7 +111,7 @@ fn a_directory_of_lokis_ruler_is_loaded_and_its_api_edits_groups() {
     push(http, &json!({ "app": "shop" }), 0, "status=500");
     push(http, &json!({ "app": "shop" }), 0, "status=200");
 
-    wait_for("the recorded series", || server.metric("app:lines:count5m") == Some(2));
+    wait("the recorded series", || server.metric("app:lines:count5m") == Some(2));
     let alerts =
         http.wait_for("/prometheus/api/v1/alerts", |it| it["data"]["alerts"][0].is_object());
     assert_eq!(alerts["data"]["alerts"][0]["annotations"]["summary"], "shop: 50%");
@@ -192,7 +192,7 @@ fn a_scope_hides_the_lines_of_an_alert_a_rehearsal_and_a_notification() {
         let report = http.post_json("rules/rehearse", &json!({ "yaml": yaml, "over": "5m" }));
         report.json()["rules"][0]["firing_count"].clone()
     };
-    wait_for("a step of the rehearsal follows the line", || firings(admin) == 1);
+    wait("a step of the rehearsal follows the line", || firings(admin) == 1);
     assert_eq!(firings(shop), 0);
     assert_eq!(shop.get("/loki/api/v1/rules").status, 403);
 

@@ -1,9 +1,9 @@
 //! The way from an agent to the broker's disk, when something is in it.
 
 use crate::disks::disk::Disk;
-use crate::logs::harness::{Server, numbered, wait_for};
+use crate::logs::harness::{Server, numbered};
 use crate::support::PREVIOUS;
-use strobe_tests::{Folder, escape, run};
+use strobe_tests::{Folder, escape, run, wait};
 
 #[test]
 fn lines_carry_the_labels_of_their_host_and_are_counted() {
@@ -13,8 +13,8 @@ fn lines_carry_the_labels_of_their_host_and_are_counted() {
     agent.append("app.log", &numbered(0..5));
 
     let selector = r#"{instance="web", job="shop", env="prod"}"#;
-    wait_for("the lines are stored", || server.lines(selector) == numbered(0..5));
-    wait_for("they are counted", || {
+    wait("the lines are stored", || server.lines(selector) == numbered(0..5));
+    wait("they are counted", || {
         server.metric("strobe_log_input_entries_total{input=\"files\"}") == Some(5)
             && server.metric("strobe_log_uplink_up") == Some(1)
     });
@@ -29,8 +29,8 @@ fn an_old_broker_is_reported_and_costs_neither_a_metric_nor_a_line() {
     let agent = server.agent(&folder, "web", &[]);
     agent.append("app.log", &numbered(0..5));
 
-    wait_for("the agent says so", || agent.program.output().contains("too old to store logs"));
-    wait_for("metrics arrive", || {
+    wait("the agent says so", || agent.program.output().contains("too old to store logs"));
+    wait("metrics arrive", || {
         server.metric("sum(count_over_time(strobe_log_uplink_up[1h]))") >= Some(2)
     });
     assert_eq!(server.metric("strobe_log_uplink_up"), Some(0));
@@ -39,7 +39,7 @@ fn an_old_broker_is_reported_and_costs_neither_a_metric_nor_a_line() {
     server.program.stop();
     server.program.command().env_remove(PREVIOUS.0);
     server.restart();
-    wait_for("the lines are stored", || server.lines(WEB) == numbered(0..5));
+    wait("the lines are stored", || server.lines(WEB) == numbered(0..5));
 }
 
 #[test]
@@ -48,13 +48,13 @@ fn a_revoked_host_stores_no_more_lines() {
     let server = Server::start(&folder, &[]);
     let agent = server.agent(&folder, "web", &[]);
     agent.append("app.log", &numbered(0..5));
-    wait_for("the lines are stored", || server.lines(WEB) == numbered(0..5));
+    wait("the lines are stored", || server.lines(WEB) == numbered(0..5));
 
     let (is_done, _, why) =
         run("strobe", &["hosts", "revoke", "web", "--dir", server.dir.to_str().unwrap()]);
     assert!(is_done, "{why}");
     let refusals = || server.program.output().matches("its certificate was revoked").count();
-    wait_for("the log connection is closed", || {
+    wait("the log connection is closed", || {
         agent
             .program
             .output()
@@ -64,7 +64,7 @@ fn a_revoked_host_stores_no_more_lines() {
 
     agent.append("app.log", &numbered(5..10));
     let before = refusals();
-    wait_for("the agent has tried again", || refusals() >= before + 3);
+    wait("the agent has tried again", || refusals() >= before + 3);
     assert_eq!(server.lines(WEB), numbered(0..5));
 }
 
@@ -76,11 +76,11 @@ fn logs_go_on_with_a_renewed_certificate() {
     agent.append("app.log", &numbered(0..5));
 
     // By the second renewal the first certificate has expired.
-    wait_for("it is renewed twice", || {
+    wait("it is renewed twice", || {
         agent.program.output().matches("renewed the certificate").count() >= 2
     });
     agent.append("app.log", &numbered(5..10));
-    wait_for("the lines are stored", || server.lines(WEB) == numbered(0..10));
+    wait("the lines are stored", || server.lines(WEB) == numbered(0..10));
 }
 
 #[test]
@@ -98,7 +98,7 @@ fn metrics_keep_arriving_during_a_storm() {
     // The file stays ahead of the agent. The agent's own counter shows that, in samples that have overtaken the lines.
     let mut written = 0;
     let mut seen_behind = std::collections::BTreeSet::new();
-    wait_for("samples arrive while lines wait", || {
+    wait("samples arrive while lines wait", || {
         let read = entries();
         if read > 0 && read < written {
             seen_behind.insert(read);
@@ -110,8 +110,8 @@ fn metrics_keep_arriving_during_a_storm() {
         seen_behind.len() >= 3
     });
 
-    wait_for("all lines are read", || entries() == written);
-    wait_for("all lines are stored", || stored() >= written);
+    wait("all lines are read", || entries() == written);
+    wait("all lines are stored", || stored() >= written);
     assert_eq!(stored(), written);
     assert_eq!(agent.program.output().matches("has frames up to").count(), 1, "one metric session");
 }
@@ -124,11 +124,11 @@ fn a_full_disk_delays_lines_and_loses_none() {
     let mut server = Server::start(&folder, &["--set", "broker.free_min=1MiB"]);
     let mut agent = server.agent(&folder, "web", &[]);
     agent.append("app.log", &numbered(0..100));
-    wait_for("the first lines are stored", || server.lines(WEB) == numbered(0..100));
+    wait("the first lines are stored", || server.lines(WEB) == numbered(0..100));
 
     disk.fill();
     agent.append("app.log", &numbered(100..3_000));
-    wait_for("the agent says so", || agent.program.output().contains("cannot store logs now"));
+    wait("the agent says so", || agent.program.output().contains("cannot store logs now"));
     assert!(server.lines(WEB).starts_with(&numbered(0..100)), "queries are answered");
 
     // Neither a clean stop nor a crash may count the refused batches as delivered.
@@ -137,7 +137,7 @@ fn a_full_disk_delays_lines_and_loses_none() {
     server.restart();
     agent.program.start();
     disk.clear();
-    wait_for("all lines are stored", || server.lines(WEB).ends_with(&numbered(2_999..3_000)));
+    wait("all lines are stored", || server.lines(WEB).ends_with(&numbered(2_999..3_000)));
     assert_eq!(server.lines(WEB), numbered(0..3_000));
 }
 

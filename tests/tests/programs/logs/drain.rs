@@ -1,10 +1,10 @@
 //! Drains that meet an obstacle or a crash.
 
-use super::harness::{Server, wait_for, wall_ns};
+use super::harness::{Server, wall_ns};
 use crate::access::client::HttpClient;
 use serde_json::json;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
-use strobe_tests::{Folder, run};
+use strobe_tests::{Folder, run, wait};
 use strobe_wire::schema::Labels;
 
 #[test]
@@ -44,14 +44,14 @@ fn the_last_broker_leads_again_after_a_crash() {
     let folders = ["drain-receiver", "drain-leaver"].map(Folder::new);
     let mut receiver = Server::start(&folders[0], &[]);
     let mut leaver = join(&receiver, &folders[1]);
-    wait_for("both vote", || strobe(&receiver, &["cluster", "doctor"]).contains("even-voters"));
+    wait("both vote", || strobe(&receiver, &["cluster", "doctor"]).contains("even-voters"));
     request_drain(&receiver);
     wait_until_left(&receiver, &leaver);
     leaver.program.stop();
 
     receiver.program.kill();
     receiver.restart();
-    wait_for("a change is agreed", || !strobe(&receiver, &["cluster", "token"]).is_empty());
+    wait("a change is agreed", || !strobe(&receiver, &["cluster", "token"]).is_empty());
 }
 
 /// Each broker gets `lines` of about 48 KiB when compressed. The drain has to name the setting, and end once it is raised.
@@ -90,20 +90,18 @@ fn join(founder: &Server, folder: &Folder) -> Server {
 }
 
 fn request_drain(receiver: &Server) {
-    wait_for("the drain begins", || {
+    wait("the drain begins", || {
         strobe(receiver, &["cluster", "drain", "2"]).contains("will hand over")
     });
 }
 
 fn begin_drain(receiver: &Server, leaver: &Server, reason: &str) {
     request_drain(receiver);
-    wait_for("the drain says why it waits", || {
-        strobe(leaver, &["cluster", "doctor"]).contains(reason)
-    });
+    wait("the drain says why it waits", || strobe(leaver, &["cluster", "doctor"]).contains(reason));
 }
 
 fn wait_until_left(receiver: &Server, leaver: &Server) {
-    wait_for("the broker has left", || {
+    wait("the broker has left", || {
         let status = strobe(receiver, &["cluster", "status"]);
         status.contains(&receiver.quic) && !status.contains(&leaver.quic)
     });

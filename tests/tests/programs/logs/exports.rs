@@ -1,11 +1,11 @@
 //! `strobe logs export` and `strobe query` write files that DuckDB reads.
 
-use crate::logs::harness::{Program, Server, wait_for};
+use crate::logs::harness::{Program, Server};
 use crate::logs::python::python;
 use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Output;
-use strobe_tests::Folder;
+use strobe_tests::{Folder, wait};
 
 #[test]
 fn every_format_has_all_lines_in_order() {
@@ -17,7 +17,7 @@ fn every_format_has_all_lines_in_order() {
     let mut text = Vec::from_iter((0..250).flat_map(|n| format!("n={n} \"é\", ok\n").into_bytes()));
     text.extend(b"n=250 \xff\n=1+1\n");
     std::fs::write(agent.logs.join("app.log"), text).unwrap();
-    wait_for("all lines are stored", || {
+    wait("all lines are stored", || {
         strobe(&server, folder.path(), &["logs", "--raw", "=1+1"]).stdout == b"=1+1\n"
     });
 

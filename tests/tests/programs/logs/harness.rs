@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use strobe_tests::{Folder, Process, binary, escape, http, http_get, query, reserve_address};
+use strobe_tests::{Folder, Process, binary, escape, http, http_get, query, reserve_address, wait};
 
 /// A program that keeps its arguments over a restart. What it prints is shown if the test fails.
 pub(crate) struct Program {
@@ -108,7 +108,7 @@ impl Server {
     /// Starts it on the state that it has, and waits until it is ready.
     pub(crate) fn restart(&mut self) {
         self.program.start();
-        wait_for("the server is ready", || {
+        wait("the server is ready", || {
             assert!(self.program.process().is_running(), "the server ended");
             matches!(http_get(&self.http, "/-/ready"), Ok((200, _)))
         });
@@ -222,12 +222,6 @@ pub(crate) fn lines_of(entries: &[FoundEntry]) -> Vec<String> {
 /// Returns lines that differ in their numbers.
 pub(crate) fn numbered(numbers: std::ops::Range<u64>) -> Vec<String> {
     numbers.map(|number| format!("request {number} was served")).collect()
-}
-
-/// Waits until `is_ready`, for as long as an overloaded machine may need.
-#[track_caller]
-pub(crate) fn wait_for(what: &str, is_ready: impl FnMut() -> bool) {
-    strobe_tests::wait(what, 90, is_ready);
 }
 
 pub(crate) fn wall_ns() -> i64 {

@@ -1,10 +1,10 @@
 //! The journal and syslog, from the settings of `strobe up` to the output of `strobe logs`.
 
-use crate::logs::harness::{Program, program_path, wait_for, wall_ns};
+use crate::logs::harness::{Program, program_path, wall_ns};
 use std::io::Write;
 use std::net::TcpStream;
 use std::process::Command;
-use strobe_tests::{Folder, reserve_address};
+use strobe_tests::{Folder, reserve_address, wait};
 
 #[test]
 fn the_journal_and_syslog_are_searchable_once_after_a_kill() {
@@ -43,7 +43,7 @@ fn the_journal_and_syslog_are_searchable_once_after_a_kill() {
     for message in ["before the kill", "after the kill"] {
         strobe.start();
         write_journal(message);
-        wait_for("syslog is received", || {
+        wait("syslog is received", || {
             TcpStream::connect(&syslog)
                 .and_then(|mut stream| writeln!(stream, "<12>1 - sw1 ports - - - {message}"))
                 .is_ok()
@@ -51,7 +51,7 @@ fn the_journal_and_syslog_are_searchable_once_after_a_kill() {
 
         expected = format!("{expected}{message}\n");
         for query in queries {
-            wait_for(query, || search(query).contains(message));
+            wait(query, || search(query).contains(message));
             assert_eq!(search(query), expected);
         }
         strobe.kill();

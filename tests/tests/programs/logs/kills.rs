@@ -2,14 +2,14 @@
 //!
 //! `STROBE_ROUNDS` sets the number of kills, and `STROBE_SEED` their sequence. `scripts/soak logs` does 1,000.
 
-use crate::logs::harness::{Server, entries_of, wait_for, wall_ns};
+use crate::logs::harness::{Server, entries_of, wall_ns};
 use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard};
-use strobe_tests::{Folder, escape, pause};
+use strobe_tests::{Folder, escape, pause, wait};
 use strobe_wire::random::SeededRandom;
 
 /// A log file with the application that writes it, and the way in which it is rotated.
@@ -80,7 +80,7 @@ fn every_line_is_stored_once_and_in_order_whatever_is_killed() {
     for log in &logs {
         log.append(SeededRandom::new(0), "the end");
         let last = format!("{} |= \"the end\"", log.selector());
-        wait_for("the last line is stored", || !server.lines(&last).is_empty());
+        wait("the last line is stored", || !server.lines(&last).is_empty());
     }
     logs.iter().for_each(|log| log.check(&server));
 
@@ -203,7 +203,7 @@ fn wait_until_lines_flow(server: &Server, log: &RotatedLog) {
     let query = escape(&format!("{} |= \"probe {now_ns}\"", log.selector()));
     let start_ns = now_ns - 2_000_000_000;
     let parameters = format!("query={query}&start={start_ns}&end={}", now_ns + 60_000_000_000);
-    wait_for("lines flow", || !entries_of(&server.loki("query_range", &parameters)).is_empty());
+    wait("lines flow", || !entries_of(&server.loki("query_range", &parameters)).is_empty());
 }
 
 fn open(path: &Path) -> File {

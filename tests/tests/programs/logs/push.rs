@@ -1,12 +1,12 @@
 //! Logs that other programs push, and what a broker does with stored logs: backup, encryption, retention, a drain.
 
-use crate::logs::harness::{HOUR_NS, Server, entries_of, lines_of, range_query, wait_for, wall_ns};
+use crate::logs::harness::{HOUR_NS, Server, entries_of, lines_of, range_query, wall_ns};
 use crate::support::{Broker, Cluster};
 use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
-use strobe_tests::{Folder, http, pause, reserve_address, run};
+use strobe_tests::{Folder, http, pause, reserve_address, run, wait};
 
 #[test]
 fn every_protocol_is_stored_once_and_survives_a_kill() {
@@ -107,7 +107,7 @@ fn logs_are_encrypted_backed_up_checked_and_restored() {
     strobe(&["encryption", "create", &key]);
     server.program.command().args(["--encryption-key-file", &key]);
     server.restart();
-    wait_for("all is encrypted", || run("strobe", &["encryption", "status", "--dir", &dir]).0);
+    wait("all is encrypted", || run("strobe", &["encryption", "status", "--dir", &dir]).0);
     push_line(&server.http, SECRET, wall_ns(), "encrypted WAL");
     strobe(&["backup", &backup, "--dir", &dir]);
     server.program.stop();
@@ -159,7 +159,7 @@ fn a_drained_broker_hands_over_every_acknowledged_line() {
             acknowledged
         });
         assert!(run("strobe", &["cluster", "drain", &id.to_string(), "--dir", &cluster.dir(0)]).0);
-        wait_for("it has left", || cluster.status(0).members.iter().all(|member| member.id != id));
+        wait("it has left", || cluster.status(0).members.iter().all(|member| member.id != id));
         has_left.store(true, Ordering::Relaxed);
         pusher.join().unwrap()
     });
@@ -169,7 +169,7 @@ fn a_drained_broker_hands_over_every_acknowledged_line() {
 
     for at in 0..2 {
         let search = || cluster.get(at, "/loki/api/v1/query_range", &range_query(EVERYTHING, 0));
-        wait_for("nobody asks it any more", || search()["warnings"] == Value::Null);
+        wait("nobody asks it any more", || search()["warnings"] == Value::Null);
         assert_eq!(lines_of(&entries_of(&search())), acknowledged);
     }
 }

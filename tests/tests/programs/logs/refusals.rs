@@ -1,10 +1,10 @@
 //! What a real broker does with batches that no input would make, and what the log uplink does with its replies.
 
-use crate::logs::harness::{LogAgent, Server, wait_for, wall_ns};
+use crate::logs::harness::{LogAgent, Server, wall_ns};
 use crate::support::now;
 use std::path::Path;
 use strobe_agent::logs::{LogRoute, LogUplink, ResolvedBatch};
-use strobe_tests::Folder;
+use strobe_tests::{Folder, wait};
 use strobe_wire::link::{
     Alpn, DialMode, LinkConfig, LinkSide, LinkSocket, OffloadMode, QuicLink, SocketConfig,
 };
@@ -27,7 +27,7 @@ fn a_refused_batch_becomes_a_gap_marker_and_holds_up_no_other() {
     let root = folder.path().join("web");
     let mut agent = LogAgent::without_logs(&root, &server.quic, &server.dir);
     agent.program.start();
-    wait_for("the host is there", || server.metric("count(node_load1)").is_some());
+    wait("the host is there", || server.metric("count(node_load1)").is_some());
     assert_eq!(server.metric("count({__name__=~\"strobe_log_(input|uplink).*\"})"), None);
     assert!(!root.join("state/logs").exists());
 
@@ -40,7 +40,7 @@ fn a_refused_batch_becomes_a_gap_marker_and_holds_up_no_other() {
     sender.push(run("third", 3));
 
     let mut resolved = Vec::new();
-    wait_for("all batches are answered", || {
+    wait("all batches are answered", || {
         sender.turn();
         resolved.extend(std::iter::from_fn(|| sender.uplink.poll_resolved()));
         resolved.len() == 5
@@ -60,14 +60,14 @@ fn a_refused_batch_becomes_a_gap_marker_and_holds_up_no_other() {
 
     // Without a metric session, the broker knows neither the host's labels nor that it owns the host.
     agent.program.stop();
-    wait_for("the session has ended", || {
+    wait("the session has ended", || {
         strobe_tests::http_get(&server.http, "/metrics")
             .unwrap()
             .1
             .contains("\nstrobe_broker_sessions 0\n")
     });
     let mut sender = ManualUplink::new(&root.join("state"), &server.quic);
-    wait_for("the stream is refused", || {
+    wait("the stream is refused", || {
         sender.turn();
         sender.uplink.status().last_error.contains("only while the host sends its metrics")
     });

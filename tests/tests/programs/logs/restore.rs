@@ -1,9 +1,9 @@
 //! A backup of `strobe up` while its own agent follows a file.
 
-use super::harness::{Program, Server, numbered, wait_for};
+use super::harness::{Program, Server, numbered};
 use std::fs::{self, File};
 use std::io::Write;
-use strobe_tests::{Folder, run};
+use strobe_tests::{Folder, run, wait};
 
 /// The backup lacked the read positions, so the restored agent stored every line again.
 #[test]
@@ -36,9 +36,7 @@ fn a_restored_agent_reads_only_the_lines_that_the_backup_lacks() {
         let mut write = |server: &Server, numbers| {
             let lines = numbered(numbers);
             file.write_all((lines.join("\n") + "\n").as_bytes()).unwrap();
-            wait_for("the last line is stored", || {
-                server.lines(FILES).contains(lines.last().unwrap())
-            });
+            wait("the last line is stored", || server.lines(FILES).contains(lines.last().unwrap()));
         };
 
         server.restart();

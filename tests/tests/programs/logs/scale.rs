@@ -1,10 +1,10 @@
 //! Many senders, too many streams, and queries that need more memory than there is.
 
-use crate::logs::harness::{Server, numbered, wait_for, wall_ns};
+use crate::logs::harness::{Server, numbered, wall_ns};
 use serde_json::json;
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
-use strobe_tests::{Folder, escape, http_get, reserve_address};
+use strobe_tests::{Folder, escape, http_get, reserve_address, wait};
 
 fn push(stream: &mut TcpStream, lines: impl Iterator<Item = String>) {
     let time = wall_ns().to_string();
@@ -36,12 +36,12 @@ fn hundreds_of_senders_stay_connected() {
 
     let syslog = reserve_address();
     let _agent = server.agent(&folder, "relay", &["--syslog", &format!("tcp://{syslog}")]);
-    wait_for("syslog is received", || TcpStream::connect(&syslog).is_ok());
+    wait("syslog is received", || TcpStream::connect(&syslog).is_ok());
     for (stream, line) in senders.iter_mut().zip(numbered(0..700)) {
         *stream = TcpStream::connect(&syslog).unwrap();
         writeln!(stream, "<14>app: {line}").unwrap();
     }
-    wait_for("every sender is read", || server.lines("{input=`syslog`}").len() == 700);
+    wait("every sender is read", || server.lines("{input=`syslog`}").len() == 700);
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn a_new_file_at_the_stream_limit_holds_up_no_known_one() {
     let agent = server.agent(&folder, "web", &[]);
     for (file, count) in [("known.log", 1), ("new.log", 2), ("known.log", 3)] {
         agent.append(file, &numbered(count..count + 1));
-        wait_for(file, || server.lines("{instance=~`.+`}").len() as u64 == count);
+        wait(file, || server.lines("{instance=~`.+`}").len() as u64 == count);
     }
     assert_eq!(server.lines("{filename=~`.*new.log`}"), numbered(2..3));
 }

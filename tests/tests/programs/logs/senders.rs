@@ -1,10 +1,10 @@
 //! Resends, the defaults of other programs, and what an operator sees when lines do not appear.
 
-use super::harness::{HOUR_NS, Server, entries_of, range_query, wait_for, wall_ns};
+use super::harness::{HOUR_NS, Server, entries_of, range_query, wall_ns};
 use super::push::post;
 use serde_json::{Value, json};
 use std::process::Command;
-use strobe_tests::{Folder, binary, http_get};
+use strobe_tests::{Folder, binary, http_get, wait};
 use strobe_wire::utc::rfc3339;
 
 #[test]
@@ -160,13 +160,13 @@ fn the_log_and_the_list_of_sources_say_why_lines_do_not_appear() {
     };
 
     let expected = json!({"input": "files", "source": path("a.txt"), "state": "current", "position": text.len(), "lag": 0, "last_error": null});
-    wait_for("the file is delivered", || sources(&path("web/state")).contains(&expected));
+    wait("the file is delivered", || sources(&path("web/state")).contains(&expected));
     assert!(
         sources(&path("web/state"))
             .iter()
             .any(|it| it["source"] == path("*.lgo") && it["state"] == "no files")
     );
-    wait_for("the broker lists the host", || {
+    wait("the broker lists the host", || {
         sources(server.dir.to_str().unwrap()).iter().any(|it| it["entries"] == 2)
     });
 
@@ -183,15 +183,15 @@ fn status_tells_what_arrives_and_what_is_wrong() {
     let dir = server.dir.display().to_string();
     let status = || strobe_tests::run("strobe", &["status", "--dir", &dir]);
     let mut agent = server.agent(&folder, "a", &[]);
-    wait_for("the glob is a problem", || status().1.contains("match no file: 1"));
+    wait("the glob is a problem", || status().1.contains("match no file: 1"));
     agent.append("app.log", &["one".into(), "two".into()]);
-    wait_for("all is well", || {
+    wait("all is well", || {
         let (is_ok, text, _) = status();
         eprintln!("{text}");
         is_ok && ["1 of 1", "1 sending", "minute: 2"].iter().all(|it| text.contains(it))
     });
     agent.append("binary.log", &["\x7fELF\x01\x02\0".repeat(500)]);
-    wait_for(
+    wait(
         "the skipped file is a problem",
         || matches!(status(), (false, text, _) if text.contains("skipped log sources: 1")),
     );

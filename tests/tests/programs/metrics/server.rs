@@ -20,7 +20,7 @@ pub(crate) fn families() -> MetricFamilies {
     let mut redis = Command::new("redis-server");
     redis.args(["--bind", "127.0.0.1", "--port", port, "--save", "", "--dir", folder.text()]);
     let _redis = Process::start_logged(&mut redis, &folder.path().join("log"));
-    wait("Redis listens", WAIT_S, || TcpStream::connect(&redis_address).is_ok());
+    wait("Redis listens", || TcpStream::connect(&redis_address).is_ok());
 
     let store = format!("redis://{redis_address}");
     let strobe = RunningStrobe::start(
@@ -29,7 +29,7 @@ pub(crate) fn families() -> MetricFamilies {
     );
 
     let mut families = MetricFamilies::new();
-    wait("the broker reports its optional metrics", WAIT_S, || {
+    wait("the broker reports its optional metrics", || {
         let Ok((200, text)) = http_get(&strobe.address, "/metrics") else { return false };
         families = parse_exposition(&text, BROKER);
         OPTIONAL.iter().all(|name| families.contains_key(*name))
@@ -70,7 +70,7 @@ pub(crate) fn assert_stored_series_are_listed(families: &MetricFamilies) {
     for (name, family) in families.iter().filter(|(_, family)| family.source == GENERATED) {
         let strobe = if name.starts_with("strobe_heartbeat_") { &beating } else { &strobe };
         let what = format!("{name} appears with the labels {:?}", family.labels);
-        wait(&what, WAIT_S, || {
+        wait(&what, || {
             let series = query(&strobe.address, name);
             !series.is_empty() && own_labels(&series) == family.labels
         });
@@ -111,7 +111,7 @@ fn add_site_and_job(strobe: &RunningStrobe) {
 
     strobe.command(&["checks", "add", &url]);
     let refused = || query(&strobe.address, "strobe_check_refused_certificate");
-    wait("the certificate is refused", WAIT_S, || !refused().is_empty());
+    wait("the certificate is refused", || !refused().is_empty());
     strobe.command(&[
         "checks",
         "add",
@@ -165,7 +165,7 @@ impl RunningStrobe {
         args.extend(settings.iter().map(String::as_str));
         args.extend(flags);
         let process = Process::start("strobe", &args);
-        wait("the agent sends", WAIT_S, || !query(&address, "node_load1").is_empty());
+        wait("the agent sends", || !query(&address, "node_load1").is_empty());
 
         let strobe = Self { _process: process, _host: host, state, address };
         strobe.command(&["cluster", "init"]);
@@ -189,4 +189,3 @@ const OPTIONAL: [&str; 4] = [
 const BY_REASON: [&str; 2] = ["strobe_broker_frames_lost_total", "strobe_broker_refused_total"];
 const RULES: &str =
     "groups: [{name: a, interval: 1s, rules: [{alert: Always, expr: vector(1), for: 1h}]}]";
-const WAIT_S: u64 = 90;

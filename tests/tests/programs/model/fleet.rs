@@ -59,7 +59,7 @@ impl Fleet {
     /// Sends a request until it is answered for good, as Prometheus does. Returns the status.
     pub(crate) fn write(&self, at: usize, body: &[u8]) -> u16 {
         let mut status = 0;
-        wait("a write is answered", PATIENCE_S, || {
+        wait("a write is answered", || {
             status = post_remote_write(&self.brokers[at].http, body).unwrap_or(0);
             (200..500).contains(&status)
         });
@@ -114,7 +114,7 @@ impl Fleet {
     }
 
     pub(crate) fn await_copies(&self) {
-        wait("all copies are complete", PATIENCE_S, || {
+        wait("all copies are complete", || {
             let overview = self.brokers[0].request("GET", "/api/strobe/v1/cluster");
             let is_required = |at: usize| overview["members"][at]["copy"]["is_required"] == true;
             are_settled(&overview, self.brokers.len()) && (0..self.brokers.len()).all(is_required)
@@ -147,7 +147,7 @@ impl Fleet {
     /// Tells the running brokers that time has really passed.
     fn confirm_clock(&self) {
         for broker in self.brokers.iter().filter(|broker| broker.process.is_some()) {
-            wait("the broker knows its retention", PATIENCE_S, || {
+            wait("the broker knows its retention", || {
                 broker.ask("POST", "/api/strobe/v1/store/resume-expiry").status != 503
             });
         }
@@ -157,7 +157,7 @@ impl Fleet {
     pub(crate) fn rest(&self) {
         let mut before = Vec::new();
         let mut quiet_polls = 0;
-        wait("the brokers come to rest", PATIENCE_S, || {
+        wait("the brokers come to rest", || {
             pause(200);
             let state: Vec<String> =
                 self.brokers.iter().flat_map(BrokerProcess::activity).collect();
@@ -258,7 +258,7 @@ impl Fleet {
 
         let log = format!("{}.log", broker.dir);
         let process = broker.process.insert(Process::start_logged(&mut command, log.as_ref()));
-        wait("the broker is ready", PATIENCE_S, || {
+        wait("the broker is ready", || {
             assert!(process.is_running(), "the broker has ended");
             matches!(http_get(&broker.http, "/metrics"), Ok((200, _)))
         });
@@ -280,7 +280,7 @@ impl Fleet {
 
     /// Waits until a new member has a vote, without which the loss of another could leave no majority.
     pub(crate) fn await_voters(&self) {
-        wait("all members vote", PATIENCE_S, || {
+        wait("all members vote", || {
             let members = self.brokers[0].members();
             let voters = members.iter().filter(|member| member["stage"] == "voter");
             self.brokers.len() == 1 || voters.count() == self.brokers.len()
@@ -338,7 +338,7 @@ impl BrokerProcess {
 
     fn ask(&self, method: &str, path: &str) -> ApiResponse {
         let request = ApiRequest { method: method.into(), path: path.into(), ..Default::default() };
-        control::ask(self.dir.as_ref(), request, Duration::from_secs(20)).unwrap()
+        control::ask(self.dir.as_ref(), request, strobe_tests::WAIT_LIMIT).unwrap()
     }
 
     /// Returns the lines of `/metrics` that change while there is maintenance to do.
@@ -359,7 +359,6 @@ impl BrokerProcess {
     }
 }
 
-pub(crate) const PATIENCE_S: u64 = 120;
 const WRONG_CLOCK_MS: i64 = 40 * DAY_MS;
 /// Longer than the two seconds between passes of retention.
 const QUIET_POLLS: usize = 10;

@@ -5,7 +5,7 @@ mod logs;
 mod series;
 
 use crate::model::clock::{DAY_MS, HOUR_MS, MINUTE_MS};
-use crate::model::fleet::{Fleet, PATIENCE_S};
+use crate::model::fleet::Fleet;
 use crate::model::lines::{LineAnswer, LineMap};
 use crate::model::plan::{Plan, Step};
 use crate::model::query::{Answer, Function, Query};
@@ -248,7 +248,7 @@ impl Runner<'_> {
         for address in &view.addresses {
             for query in Query::covering(self.fleet.clock.now_ms(), self.raw_from_ms) {
                 let mut last_warnings = Vec::new();
-                wait(&format!("{query:?} at {address} is answered in full"), PATIENCE_S, || {
+                wait(&format!("{query:?} at {address} is answered in full"), || {
                     let Some(mut answer) = query.ask(address) else { return false };
 
                     // This warning stays for good. It excuses only a count or sum that has a repeated sample in it.

@@ -1,7 +1,6 @@
 //! A wall clock that kept being set forward made every scrape overdue, so that none took place.
 
 use super::support::{ScrapeSite, job, mock, respond};
-use crate::access::support::PATIENCE_S;
 use crate::model::clock::SteppedClock;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Instant;
@@ -24,12 +23,12 @@ fn scrapes_keep_their_pace_while_the_clock_is_set_again_and_again() {
     command.args(["--listen", &reserve_address(), "--broker-listen", &reserve_address()]);
     command.arg("--dir").arg(site.folder.path().join("state"));
     let _strobe = Process::start_logged(&mut command, &site.folder.path().join("strobe.log"));
-    wait("the first scrape", PATIENCE_S, || SCRAPES.load(Ordering::Relaxed) > 0);
+    wait("the first scrape", || SCRAPES.load(Ordering::Relaxed) > 0);
 
     for step_ms in [10_000, -10_000] {
         let started = Instant::now();
         SCRAPES.store(0, Ordering::Relaxed);
-        wait("four scrapes", 20, || {
+        wait("four scrapes", || {
             clock.advance(step_ms);
             pause(50);
             SCRAPES.load(Ordering::Relaxed) >= 4

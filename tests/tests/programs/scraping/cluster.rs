@@ -2,7 +2,7 @@
 
 use super::support::{ScrapeSite, await_series, job, operator, page, query};
 use crate::access::client::{HttpClient, now_ms};
-use crate::access::support::{PATIENCE_S, TestStrobe};
+use crate::access::support::TestStrobe;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use strobe_tests::wait;
@@ -47,7 +47,7 @@ fn targets_move_between_brokers_without_stale_markers_or_doubled_samples() {
     await_scrapers(&client, "local", 0, &[1]);
     all[0].restart();
     await_scrapers(&client, "far", 30, &[1, 2, 3]);
-    wait("the drain", PATIENCE_S, || all[1].command(&["cluster", "drain", "3"]).is_ok());
+    wait("the drain", || all[1].command(&["cluster", "drain", "3"]).is_ok());
     await_scrapers(&client, "far", 30, &[1, 2]);
 
     // `up` outlasts a scrape that has timed out, but not a target that was taken for gone.

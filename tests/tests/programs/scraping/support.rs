@@ -1,7 +1,7 @@
 //! A folder with a `prometheus.yml`, and the programs around it.
 
 use crate::access::client::{HttpClient, encode_form, until_available};
-use crate::access::support::{PATIENCE_S, TestStrobe};
+use crate::access::support::TestStrobe;
 use serde_json::Value;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -46,7 +46,7 @@ impl ScrapeSite {
     pub(super) fn start(&mut self, line: &str, address: &str) {
         let log = self.folder.path().join("programs.log");
         let mut program = Process::start_logged(&mut self.command(line), &log);
-        wait(line, PATIENCE_S, || {
+        wait(line, || {
             assert!(program.is_running(), "{:?}", std::fs::read_to_string(&log));
             TcpStream::connect(address).is_ok()
         });

@@ -59,9 +59,9 @@ impl Agents {
     }
 
     /// Each has been acknowledged something new.
-    pub(crate) fn wait_until_all_are_heard(&self, seconds: u64) {
+    pub(crate) fn wait_until_all_are_heard(&self) {
         let before = seqs(&self.agents);
-        wait("every agent is acknowledged", seconds, || {
+        wait("every agent is acknowledged", || {
             seqs(&self.agents).iter().zip(&before).all(|(now, then)| then + 1 < *now)
         });
     }

@@ -76,13 +76,13 @@ impl Cluster {
         let acknowledged = agents.stop();
         let count = "count_over_time(node_load1{instance=~\"host.*\"}[1h])";
         let all = 0..self.brokers.len();
-        wait("every broker is connected to every other one", 20, || {
+        wait("every broker is connected to every other one", || {
             all.clone().all(|at| self.query(at, count).1.is_empty())
         });
 
         // A row that an agent sent just before its stop may not be committed yet.
         let mut counted = Vec::new();
-        wait("the counts no longer change", 20, || {
+        wait("the counts no longer change", || {
             strobe_tests::pause(200);
             let now: Vec<_> = all.clone().map(|at| self.query(at, count).0).collect();
             std::mem::replace(&mut counted, now) == counted

@@ -96,14 +96,14 @@ impl Broker {
         let (path, query) = (format!("/api/strobe/v1/{path}"), query.to_owned());
         let method = "POST".to_owned();
         let request = ApiRequest { method, path, query, ..ApiRequest::default() };
-        let answer = control::ask(self.folder.path(), request, Duration::from_secs(20)).ok()?;
+        let answer = control::ask(self.folder.path(), request, strobe_tests::WAIT_LIMIT).ok()?;
         (answer.status == 200).then(|| String::from_utf8_lossy(&answer.body).into_owned())
     }
 
     fn text(&self, path: &str, query: &str) -> String {
         let (method, path, query) = ("GET".to_owned(), path.to_owned(), query.to_owned());
         let request = ApiRequest { method, path, query, ..ApiRequest::default() };
-        let answer = control::ask(self.folder.path(), request, Duration::from_secs(20));
+        let answer = control::ask(self.folder.path(), request, strobe_tests::WAIT_LIMIT);
         let answer = answer.expect("it answers");
         assert_eq!(answer.status, 200, "{}", String::from_utf8_lossy(&answer.body));
         String::from_utf8(answer.body).expect("text")
@@ -179,7 +179,7 @@ impl Cluster {
         let join = ["cluster", "join", self.address(0), "--token", &token, "--dir", folder.text()];
         let (ok, said, why) = run("strobe", &join);
         assert!(ok, "{said}{why}");
-        wait("it votes and has its share", 30, || {
+        wait("it votes and has its share", || {
             let status = self.status(0);
             status.voters() == 3 && status.shards(3) > 60
         });
@@ -269,7 +269,7 @@ impl Cluster {
         let cluster = Self { brokers, share: Vec::new() };
         cluster.init();
         (1..cluster.brokers.len()).for_each(|at| cluster.join(at));
-        cluster.wait_until_balanced(60);
+        cluster.wait_until_balanced();
 
         // Logs are sealed at every tenth minute of the clock, which may fall into any test.
         cluster.keep_logs();
@@ -314,7 +314,7 @@ impl Cluster {
     /// Which one leads, as all that run say.
     pub(crate) fn leader(&self) -> usize {
         let mut leader = 0;
-        wait("all know the same leader", 20, || {
+        wait("all know the same leader", || {
             let said: Vec<Option<u64>> = (0..self.brokers.len())
                 .filter(|&at| self.brokers[at].process.is_some())
                 .map(|at| self.status(at).leader)
@@ -348,15 +348,15 @@ impl Cluster {
             if others.iter().any(leads) {
                 return killed.elapsed();
             }
-            assert!(killed.elapsed() < Duration::from_secs(20), "nobody leads");
+            assert!(killed.elapsed() < strobe_tests::WAIT_LIMIT, "nobody leads");
             pause(5);
         }
     }
 
     /// Every broker is up, votes, and has no more than its share.
-    pub(crate) fn wait_until_balanced(&self, seconds: u64) {
+    pub(crate) fn wait_until_balanced(&self) {
         let fair = 256_u64.div_ceil(self.brokers.len() as u64) * 21 / 20 + 1;
-        wait("every broker has its share of the shards", seconds, || {
+        wait("every broker has its share of the shards", || {
             let Some(status) = self.brokers[0].status() else { return false };
             let good = |m: &Member| m.stage == "voter" && !m.down && m.shards <= fair;
             let all: u64 = status.members.iter().map(|member| member.shards).sum();
@@ -388,7 +388,7 @@ impl Cluster {
     /// Waits for the broker that has the only agent. Sessions are counted a moment after they begin or end.
     pub(crate) fn await_owner(&self) -> usize {
         let mut sessions = Vec::new();
-        wait("one session is counted", 60, || {
+        wait("one session is counted", || {
             sessions = Vec::from_iter((0..self.brokers.len()).map(|at| self.sessions(at)));
             sessions.iter().sum::<usize>() == 1
         });

@@ -1,7 +1,6 @@
 //! Discovery and pod labels against a mock, for the faults that a real API server does not make on demand.
 
 use super::LoggedProgram;
-use crate::copies::site::PATIENCE_S;
 use serde_json::{Value, json};
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
@@ -59,7 +58,7 @@ fn jobs_and_logs_share_one_watch_that_outlasts_failures() {
     strobe.await_text("Strobe is ready");
     let get = |path: &str| http_get(&http, path).unwrap().1;
     let await_pods = |counts: [usize; 3]| {
-        wait("the targets follow", PATIENCE_S, || {
+        wait("the targets follow", || {
             let targets = get("/api/v1/targets");
             ["a", "b", "c"].map(|name| targets.matches(&format!("uid-{name}")).count()) == counts
         })
@@ -98,7 +97,7 @@ fn jobs_and_logs_share_one_watch_that_outlasts_failures() {
     for name in ["a", "b", "c"] {
         let query =
             escape(&format!(r#"{{example_com_team="{name}", namespace="shop", secret=""}}"#));
-        wait("the line has its labels", PATIENCE_S, || {
+        wait("the line has its labels", || {
             get(&format!("/loki/api/v1/query_range?query={query}")).contains("a line")
         });
     }

@@ -1,7 +1,6 @@
 //! Pod states, the Prometheus Operator's objects and a ConfigMap of rules, against a mock of the API server.
 
 use super::{LoggedProgram, strobe};
-use crate::copies::site::PATIENCE_S;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::{Value, json};
@@ -69,11 +68,11 @@ impl MockCluster {
     }
 
     fn await_count(&self, expression: &str, count: usize) {
-        wait(expression, PATIENCE_S, || query(&self.http, expression).len() == count);
+        wait(expression, || query(&self.http, expression).len() == count);
     }
 
     fn await_target_text(&self, text: &str) {
-        wait(text, PATIENCE_S, || strobe(&self.work, "b", "targets").contains(text));
+        wait(text, || strobe(&self.work, "b", "targets").contains(text));
     }
 
     fn rules(&self) -> String {
@@ -229,7 +228,7 @@ fn a_rule_object_outlasts_a_bad_edit_and_ends_with_its_deletion() {
     );
 
     cluster.list(&definitions("shop", "prometheusrules"), &[]);
-    wait("the rule is gone", PATIENCE_S, || !cluster.rules().contains("kubernetes:shop/r"));
+    wait("the rule is gone", || !cluster.rules().contains("kubernetes:shop/r"));
     assert!(cluster.rules().contains("kubernetes:ops/r"));
 }
 
@@ -247,7 +246,7 @@ fn rule_files_are_followed_through_the_swap_of_a_config_map() {
         fs::write(dir.join(&version).join("a.yml"), text).unwrap();
         symlink(&version, dir.join("..data_tmp")).unwrap();
         fs::rename(dir.join("..data_tmp"), dir.join("..data")).unwrap();
-        wait(name, PATIENCE_S, || cluster.rules().contains(name));
+        wait(name, || cluster.rules().contains(name));
     }
     assert!(!cluster.rules().contains("FirstAlert"));
 }

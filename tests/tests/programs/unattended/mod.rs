@@ -8,7 +8,6 @@ mod restore;
 mod seeds;
 mod tokens;
 
-use crate::copies::site::PATIENCE_S;
 use std::path::PathBuf;
 use std::process::Command;
 use strobe_tests::{Folder, Process, binary, fake_procfs, run, wait};
@@ -45,7 +44,7 @@ impl LoggedProgram {
     }
 
     fn await_text(&self, text: &str) {
-        wait(text, PATIENCE_S, || self.output().contains(text));
+        wait(text, || self.output().contains(text));
     }
 }
 

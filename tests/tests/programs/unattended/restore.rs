@@ -1,7 +1,7 @@
 //! A cluster that is restored from its archive by one command on each machine.
 
 use super::{LoggedProgram, strobe};
-use crate::copies::site::{Acknowledged, PATIENCE_S};
+use crate::copies::site::Acknowledged;
 use std::fs;
 use strobe_tests::{Folder, escape, http_get, reserve_address, run, wait};
 
@@ -39,10 +39,10 @@ impl ArchivedCluster {
 
     /// Checks that all brokers have everything, sends more, and uploads it.
     fn check_and_upload(&self, sent: &mut Acknowledged) {
-        wait("three brokers vote", PATIENCE_S, || {
+        wait("three brokers vote", || {
             self.command(0, "cluster status --json").matches(r#""voter""#).count() == 3
         });
-        wait("no query warns of more than the time since the snapshot", PATIENCE_S, || {
+        wait("no query warns of more than the time since the snapshot", || {
             (0..3).all(|at| self.warnings(at).as_deref() == Some(""))
         });
         sent.send_to_each(&self.http);
@@ -99,7 +99,7 @@ fn a_cluster_is_restored_by_one_command_on_each_machine() {
     first.await_text("it takes a majority");
     let second = seeded(&site, 1, "--restore");
     second.await_text("Strobe is ready");
-    wait("one broker is awaited", PATIENCE_S, || {
+    wait("one broker is awaited", || {
         site.warnings(0).is_some_and(|text| text.matches("has not been restored").count() == 1)
     });
     assert!(site.command(0, "status").contains("has not been restored"));

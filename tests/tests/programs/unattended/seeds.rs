@@ -1,7 +1,7 @@
 //! A cluster that forms from its settings.
 
 use super::{LoggedProgram, strobe};
-use crate::copies::site::{Acknowledged, PATIENCE_S, are_settled};
+use crate::copies::site::{Acknowledged, are_settled};
 use serde_json::Value;
 use std::fs;
 use strobe_tests::{Folder, http_get, query, reserve_address, run, wait};
@@ -34,8 +34,8 @@ fn a_cluster_forms_by_itself_and_a_lost_disk_founds_no_second_one() {
     let status =
         || serde_json::from_str::<Value>(&strobe(&work, "b0", "cluster status --json")).unwrap();
     let await_all = || {
-        wait("all are ready", PATIENCE_S, || (0..3).all(is_ready));
-        wait("all have copies", PATIENCE_S, || {
+        wait("all are ready", || (0..3).all(is_ready));
+        wait("all have copies", || {
             are_settled(
                 &http_get(&http[0], "/api/strobe/v1/cluster").unwrap().1.parse().unwrap(),
                 3,
@@ -53,7 +53,7 @@ fn a_cluster_forms_by_itself_and_a_lost_disk_founds_no_second_one() {
     agent.await_text("has not joined its cluster yet");
     let others = [start(1), start(2)];
     await_all();
-    wait("the host reports", PATIENCE_S, || query(&http[1], "up{instance='web'}").len() == 1);
+    wait("the host reports", || query(&http[1], "up{instance='web'}").len() == 1);
     assert!(strobe(&work, "b2", "user list").contains("admin"));
     let token = fs::read_to_string(work.path().join("secret/agent-token")).unwrap();
     assert!(strobe(&work, "b1", &format!("token revoke {token}")).contains("is revoked"));

@@ -1,7 +1,7 @@
 //! Reusable tokens.
 
 use super::LoggedProgram;
-use crate::copies::site::{CopySite, PATIENCE_S};
+use crate::copies::site::CopySite;
 use crate::support::Cluster;
 use std::fs;
 use strobe_tests::{Folder, wait};
@@ -40,7 +40,7 @@ fn a_renamed_host_is_welcomed_without_a_quorum() {
         "web",
         &format!("--broker {} --instance renamed", site.cluster.address(owner)),
     );
-    wait("it is back", PATIENCE_S, || {
+    wait("it is back", || {
         site.cluster.sessions(owner) == 1 && site.command(owner, "hosts").contains("renamed")
     });
 }
@@ -57,9 +57,7 @@ fn a_namesake_keeps_its_name_at_a_broker_that_knows_neither_host() {
     let _second = LoggedProgram::agent(&work, "second", &flags);
     site.await_text(0, "hosts", "db~");
 
-    wait("both are counted", PATIENCE_S, || {
-        (0..3).map(|at| site.cluster.sessions(at)).sum::<usize>() == 2
-    });
+    wait("both are counted", || (0..3).map(|at| site.cluster.sessions(at)).sum::<usize>() == 2);
     first.process.terminate();
 
     // The name is replicated in the background, since a host must be welcomed without a quorum too.
@@ -67,7 +65,7 @@ fn a_namesake_keeps_its_name_at_a_broker_that_knows_neither_host() {
     let owner = site.cluster.await_owner();
     site.cluster.kill(owner);
     let others = [1, 2].map(|step| (owner + step) % 3);
-    wait("it has moved", PATIENCE_S, || others.iter().any(|at| site.cluster.sessions(*at) == 1));
+    wait("it has moved", || others.iter().any(|at| site.cluster.sessions(*at) == 1));
     let moved_s = crate::access::client::now_ms() / 1000 + 1;
     let senders = || {
         Vec::from_iter(
@@ -77,7 +75,7 @@ fn a_namesake_keeps_its_name_at_a_broker_that_knows_neither_host() {
                 .into_keys(),
         )
     };
-    wait("it sends", PATIENCE_S, || !senders().is_empty());
+    wait("it sends", || !senders().is_empty());
     assert!(senders()[0].starts_with("db~"), "{:?}", senders());
 }
 
@@ -106,7 +104,7 @@ fn check(mut site: CopySite) {
             site.cluster.query(0, &format!("node_load1{{team='{team}'}} * 0")).0.into_keys(),
         )
     };
-    wait("both report", PATIENCE_S, || names(&site, "red").len() == 2);
+    wait("both report", || names(&site, "red").len() == 2);
     assert!(names(&site, "red")[0].starts_with("db~"));
     agent("third", "").await_text("the token is used up");
     LoggedProgram::start(
@@ -122,7 +120,7 @@ fn check(mut site: CopySite) {
     agent("third", "").await_text("the token is revoked");
 
     web.process.terminate();
-    wait("it retires", PATIENCE_S, || !site.command(last, "hosts").contains("web"));
+    wait("it retires", || !site.command(last, "hosts").contains("web"));
     fs::write(file("token"), site.command(0, "token create --reusable")).unwrap();
     fs::copy(file("web/host.toml"), file("same-id/host.toml")).unwrap();
     agent("same-id", "").await_text("is enrolled already");
@@ -132,10 +130,10 @@ fn check(mut site: CopySite) {
     fs::create_dir(file("texts")).unwrap();
     fs::write(file("texts/a.prom"), "node_load1{team=\"blue\"} 1\n").unwrap();
     let _web = agent("web", "--instance back --labels team=blue --textfiles texts");
-    wait("the series is refused", PATIENCE_S, || {
+    wait("the series is refused", || {
         site.cluster.get(0, "/api/strobe/v1/hosts", "").to_string().contains("contradicts")
     });
     site.await_text(0, "hosts", "back");
-    wait("its terms have stayed", PATIENCE_S, || names(&site, "red").contains(&"back".to_owned()));
+    wait("its terms have stayed", || names(&site, "red").contains(&"back".to_owned()));
     assert_eq!(names(&site, "blue"), [""; 0]);
 }

@@ -84,7 +84,7 @@ fn messages(service: &MockService, count: usize, is_resolved: bool) -> BTreeMap<
 }
 
 fn listening_address(fixture: &SendFixture) -> String {
-    poll_until(60, || {
+    poll_until(|| {
         let log = std::fs::read_to_string(fixture.dir.join("log")).unwrap();
         let line =
             log.split("\"Listening on\" address=").nth(1).and_then(|rest| rest.split_once('\n'));

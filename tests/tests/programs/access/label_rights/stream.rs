@@ -2,7 +2,7 @@
 
 use super::teams::{self, MARKER, SHOP};
 use crate::access::client::{ClientStream, HttpClient};
-use crate::access::support::{PATIENCE_S, StrobeSetup, TestStrobe, now_ms, until_available};
+use crate::access::support::{StrobeSetup, TestStrobe, now_ms, until_available};
 use serde_json::{Value, json};
 use strobe_tests::wait;
 use tungstenite::{ClientRequestBuilder, Message, WebSocket};
@@ -18,7 +18,7 @@ impl LiveClient {
             .fold(ClientRequestBuilder::new(url), |it, (name, value)| it.with_header(name, value));
 
         let mut socket = None;
-        wait("the stream opens", PATIENCE_S, || {
+        wait("the stream opens", || {
             socket = tungstenite::client(request.clone(), client.connect().expect("a server")).ok();
             socket.is_some()
         });
@@ -33,9 +33,10 @@ impl LiveClient {
 
     /// Returns the messages up to the first that has `text`, one on each line.
     pub(super) fn read_until(&mut self, text: &str) -> String {
-        let (mut seen, deadline_ms) = (String::new(), now_ms() + PATIENCE_S.cast_signed() * 1000);
+        let mut seen = String::new();
+        let begun = crate::support::now();
         while !seen.lines().next_back().is_some_and(|last| last.contains(text)) {
-            assert!(now_ms() < deadline_ms, "no {text} in {seen:.3000}");
+            assert!(begun.elapsed() < strobe_tests::WAIT_LIMIT, "no {text} in {seen:.3000}");
             seen += &format!("{}\n", self.0.read().expect("an open stream"));
         }
         seen
@@ -84,7 +85,7 @@ fn an_answer_is_withheld_if_a_label_was_lost_while_it_was_computed() {
 
     // The change may also come before or after the query, which is then answered. A longer one is tried next.
     let mut slow = "orders".to_owned();
-    wait("a change falls into a query", PATIENCE_S, || {
+    wait("a change falls into a query", || {
         if slow.len() < 1000 {
             slow += " + on () group_left () max_over_time(vector(time())[3m:1ms])";
         }

@@ -1,7 +1,7 @@
 //! Fills a Strobe with the hosts, series, rules, alerts and silences of the team `shop`, and of a hidden one.
 
 use crate::access::client::HttpClient;
-use crate::access::support::{PATIENCE_S, TestStrobe, until_available};
+use crate::access::support::{TestStrobe, until_available};
 use serde_json::{Value, json};
 use strobe_tests::{Process, wait};
 use strobe_wire::schema::Labels;
@@ -16,9 +16,7 @@ pub(super) struct TeamHost {
 pub(super) fn start_hosts(strobe: &TestStrobe, all: &HttpClient) -> [TeamHost; 2] {
     [["till", "team=shop"], ["zqx-vault", "team=zqx-bank"]].map(|[name, labels]| {
         let mut token = String::new();
-        wait("a token", PATIENCE_S, || {
-            strobe.command(&["token", "create"]).map(|it| token = it).is_ok()
-        });
+        wait("a token", || strobe.command(&["token", "create"]).map(|it| token = it).is_ok());
         let dir = format!("{}/{name}", strobe.folder.text());
         let link = ["--broker", &strobe.quic, "--token", &token, "--dir", &dir];
         let agent = Process::start(

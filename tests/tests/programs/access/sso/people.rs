@@ -2,7 +2,7 @@
 
 use super::mock_provider::{MockProvider, NAME, PendingSignOn, outcome};
 use crate::access::client::repeat;
-use crate::access::support::{PASSWORD, PATIENCE_S, StrobeSetup, TestStrobe};
+use crate::access::support::{PASSWORD, StrobeSetup, TestStrobe};
 use serde_json::json;
 use strobe_tests::wait;
 
@@ -46,7 +46,7 @@ fn rights_follow_the_groups_and_no_name_is_taken_over() {
     assert_eq!(outcome(&sign_on(json!({}))), "name");
     assert_eq!(outcome(&sign_on(json!({"email": "renamed@example.org"}))), "name");
 
-    wait("successes and failures are in the audit log", PATIENCE_S, || {
+    wait("successes and failures are in the audit log", || {
         let log = strobe.owner("GET", "audit/entries", &[("what", "sso")]).json();
         let entries = log["entries"].as_array().unwrap();
         entries.iter().any(|entry| entry["who"] == NAME && entry["failed"] == false)

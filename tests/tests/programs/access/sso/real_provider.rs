@@ -1,7 +1,7 @@
 //! Sign-ons at oidc-provider, which insists on PKCE and tells names and groups only by UserInfo.
 
 use crate::access::client::{HttpAnswer, HttpClient};
-use crate::access::support::{PATIENCE_S, StrobeSetup, TestStrobe};
+use crate::access::support::{StrobeSetup, TestStrobe};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -18,7 +18,7 @@ fn people_sign_on_by_each_kind_of_key_and_of_client() {
         let mut provider =
             Process::start_logged(Command::new("node").args([SCRIPT, &options]), &log);
         let mut env: Option<BTreeMap<String, String>> = None;
-        wait("the provider listens", PATIENCE_S, || {
+        wait("the provider listens", || {
             let output = std::fs::read_to_string(&log).unwrap();
             assert!(provider.is_running(), "`npm ci` in viz/web installs it: {output}");
             env = output.lines().find_map(|line| serde_json::from_str(line).ok());

@@ -4,9 +4,9 @@ use super::database::MariaDb;
 use super::{ALL, push, timed_lines, wait_until_up};
 use crate::access::client::HttpClient;
 use crate::access::upgrade::faketime_library;
-use crate::logs::harness::{Server, wait_for, wall_ns};
+use crate::logs::harness::{Server, wall_ns};
 use crate::support::redis::Server as Redis;
-use strobe_tests::Folder;
+use strobe_tests::{Folder, wait};
 
 #[test]
 fn an_empty_broker_with_a_wrong_clock_leaves_the_lines_of_others() {
@@ -29,11 +29,9 @@ fn an_empty_broker_with_a_wrong_clock_leaves_the_lines_of_others() {
     let http = HttpClient::new(&wrong.http);
     wait_until_up(&http);
     database.wait_for_lines(9);
-    wait_for("it has read the copy", || {
-        http.get("/metrics").text.contains("recovered_lines_total 9")
-    });
+    wait("it has read the copy", || http.get("/metrics").text.contains("recovered_lines_total 9"));
     drop(wrong);
 
     let last = Server::start(&folders[2], &args[..4]);
-    wait_for("the lines return from Redis", || last.lines(ALL).len() == 9);
+    wait("the lines return from Redis", || last.lines(ALL).len() == 9);
 }

@@ -1,8 +1,7 @@
 //! A MariaDB server in a temporary folder, with an empty database `logs`.
 
-use crate::logs::harness::wait_for;
 use std::process::Command;
-use strobe_tests::{Folder, Process, reserve_address};
+use strobe_tests::{Folder, Process, reserve_address, wait};
 
 pub(super) struct MariaDb {
     pub(super) process: Option<Process>,
@@ -54,7 +53,7 @@ impl MariaDb {
     pub(super) fn restart(&mut self) {
         let log = self.folder.path().join("server.log");
         self.process = Some(Process::start_logged(&mut self.command, &log));
-        wait_for("MariaDB is ready", || {
+        wait("MariaDB is ready", || {
             let is_running = self.process.as_mut().unwrap().is_running();
             assert!(is_running, "{}", std::fs::read_to_string(&log).unwrap());
             self.run("CREATE DATABASE IF NOT EXISTS logs").is_ok()
@@ -80,7 +79,7 @@ impl MariaDb {
     #[track_caller]
     pub(super) fn wait_for(&self, sql: &str, expected: &[&str]) {
         let is_expected = || self.run(&format!("USE logs; {sql}")).is_ok_and(|it| it == expected);
-        wait_for(&format!("{sql} gives {expected:?}"), is_expected);
+        wait(&format!("{sql} gives {expected:?}"), is_expected);
     }
 
     #[track_caller]

@@ -3,9 +3,9 @@
 use super::database::MariaDb;
 use super::{DAY_NS, SECOND_NS, archive_metric, push, timed_lines, wait_until_up};
 use crate::access::client::HttpClient;
-use crate::logs::harness::{HOUR_NS, Server, wait_for, wall_ns};
+use crate::logs::harness::{HOUR_NS, Server, wall_ns};
 use std::hash::{DefaultHasher, Hash, Hasher};
-use strobe_tests::{Folder, pause};
+use strobe_tests::{Folder, pause, wait};
 
 #[test]
 fn every_line_is_archived_once_whatever_is_killed() {
@@ -55,7 +55,7 @@ fn every_line_is_archived_once_whatever_is_killed() {
     agent.append("app.log", &["the end".to_owned()]);
     written.push("the end".to_owned());
     database.wait_for("SELECT COUNT(*) FROM strobe_log_lines WHERE line = 'the end'", &["1"]);
-    wait_for("nothing is left", || archive_metric(http, "lag_seconds") == 0);
+    wait("nothing is left", || archive_metric(http, "lag_seconds") == 0);
     agent.program.kill();
 
     // The primary key would hide a line that is inserted twice, but the streams' totals would not.
@@ -83,14 +83,14 @@ fn an_outage_is_measured_and_an_emptied_database_is_filled_again() {
     // Lines expire during the outage. On a slow machine, some do so before they arrive.
     database.kill();
     push(http, "shop", &timed_lines("waiting", 10, wall_ns(), 1));
-    wait_for("the loss is counted", || {
+    wait("the loss is counted", || {
         push(http, "brief", &timed_lines("lost", 7, wall_ns() - HOUR_NS + 7 * SECOND_NS, 0));
         pause(500);
         archive_metric(http, "lines_lost_total") > 0
     });
     assert_eq!(archive_metric(http, "lines_lost_total") % 7, 0);
     assert_eq!(archive_metric(http, "up"), 0);
-    wait_for("the lag is a series, and the loss a finding", || {
+    wait("the lag is a series, and the loss a finding", || {
         server.metric(r#"strobe_log_output_lag_seconds{output="mysql"}"#) > Some(0)
             && server.metric(r#"strobe_finding{code="log-archive-gap"}"#) == Some(1)
     });

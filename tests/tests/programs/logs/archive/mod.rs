@@ -7,8 +7,9 @@ mod queries;
 mod reports;
 
 use crate::access::client::{HttpClient, encode_form, until_available};
-use crate::logs::harness::{HOUR_NS, entries_of, wait_for, wall_ns};
+use crate::logs::harness::{HOUR_NS, entries_of, wall_ns};
 use serde_json::{Value, json};
+use strobe_tests::wait;
 
 /// A line to push.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -72,7 +73,7 @@ fn archive_metric(http: &HttpClient, name: &str) -> u64 {
 }
 
 fn wait_until_up(http: &HttpClient) {
-    wait_for("the broker writes to the database", || archive_metric(http, "up") == 1);
+    wait("the broker writes to the database", || archive_metric(http, "up") == 1);
 }
 
 const DAY_NS: i64 = 24 * HOUR_NS;

@@ -7,11 +7,11 @@ use super::{
 };
 use crate::access::client::HttpClient;
 use crate::access::support::TestStrobe;
-use crate::logs::harness::{HOUR_NS, Server, entries_of, program_path, wait_for, wall_ns};
+use crate::logs::harness::{HOUR_NS, Server, entries_of, program_path, wall_ns};
 use nix::sys::signal::Signal;
 use serde_json::json;
 use std::process::Command;
-use strobe_tests::Folder;
+use strobe_tests::{Folder, wait};
 
 #[test]
 fn expired_lines_are_read_from_the_archive_within_the_requesters_rights() {
@@ -41,7 +41,7 @@ fn expired_lines_are_read_from_the_archive_within_the_requesters_rights() {
     strobe.restart();
     wait_until_up(admin);
     strobe.command(&["store", "resume-expiry"]).unwrap();
-    wait_for("the old lines have expired", || {
+    wait("the old lines have expired", || {
         let stats = loki(admin, "index/stats", &[("query", BANK)]);
         stats["entries"] == 5
     });
@@ -72,7 +72,7 @@ fn expired_lines_are_read_from_the_archive_within_the_requesters_rights() {
     assert!(admin.get("/loki/api/v1/delete").text.contains("received"));
     database.restart();
     database.wait_for_lines(lines.len() - 111);
-    wait_for("the deletions are listed as done", || {
+    wait("the deletions are listed as done", || {
         !admin.get("/loki/api/v1/delete").text.contains("received")
     });
     assert_eq!(database.rows("SELECT DISTINCT service_name FROM strobe_log_streams"), ["shop"]);
@@ -81,7 +81,7 @@ fn expired_lines_are_read_from_the_archive_within_the_requesters_rights() {
     // A database that hangs does not keep the broker from stopping.
     database.process.as_ref().unwrap().signal(Signal::SIGSTOP);
     push(admin, "shop", &timed_lines("meanwhile", 1, wall_ns(), 1));
-    wait_for("the lag shows", || archive_metric(admin, "lag_seconds") >= 2);
+    wait("the lag shows", || archive_metric(admin, "lag_seconds") >= 2);
     assert!(strobe.broker.terminate());
 }
 
@@ -99,14 +99,14 @@ fn only_the_first_query_waits_for_a_database_that_hangs() {
     process.signal(Signal::SIGSTOP);
     push(http, "shop", &timed_lines("meanwhile", 1, wall_ns(), 1));
     let path = format!("/loki/api/v1/query_range?query={}&since=2d", strobe_tests::escape(SHOP));
-    wait_for("a query does not wait", || {
+    wait("a query does not wait", || {
         let text = http.get(&path).text;
         text.contains("meanwhile 0") && text.contains("its database is unreachable")
     });
 
     process.signal(Signal::SIGCONT);
     database.wait_for_lines(1);
-    wait_for("the archive is read again", || {
+    wait("the archive is read again", || {
         let text = http.get(&path).text;
         text.contains("meanwhile 0") && !text.contains("the MySQL archive")
     });
@@ -238,7 +238,7 @@ fn a_cluster_archives_each_line_once_and_counts_it_once() {
     database.wait_for_lines(300);
     let check = |http: &HttpClient| {
         let is_whole = || loki(http, "query_range", &[("query", SHOP)])["warnings"].is_null();
-        wait_for("all brokers answer", is_whole);
+        wait("all brokers answer", is_whole);
         assert_eq!(search(http, SHOP, "backward", 1000), texts(&lines));
         assert_eq!(count(http, SHOP), 300);
     };
@@ -254,7 +254,7 @@ fn a_cluster_archives_each_line_once_and_counts_it_once() {
     assert_eq!(database.rows("SELECT SUM(line_count) FROM strobe_log_streams"), ["302"]);
 
     // It is no longer a voter well before it leaves, and a query may find it gone in between.
-    wait_for("the broker has left", || {
+    wait("the broker has left", || {
         all[0].owner("GET", "cluster", &[]).text.matches("\"stage\"").count() == 2
     });
     check(&clients[0]);

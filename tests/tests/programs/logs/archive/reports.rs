@@ -3,9 +3,9 @@
 use super::database::MariaDb;
 use super::{push, timed_lines};
 use crate::access::client::{HttpClient, now_ms};
-use crate::logs::harness::{Server, wait_for, wall_ns};
+use crate::logs::harness::{Server, wall_ns};
 use strobe_store::RemoteSeries;
-use strobe_tests::{Folder, reserve_address};
+use strobe_tests::{Folder, reserve_address, wait};
 use strobe_wire::schema::Labels;
 
 #[test]
@@ -43,9 +43,9 @@ fn rollups_alerts_rules_and_settings_are_written_over_tls() {
     push(http, "shop", &timed_lines("line", 3, wall_ns(), 1));
 
     // Both files are read again for each attempt.
-    wait_for("the certificate is refused", || server.program.output().contains("peer certificate"));
+    wait("the certificate is refused", || server.program.output().contains("peer certificate"));
     file("ca.pem", &own.cert.pem());
-    wait_for("the password is refused", || server.program.output().contains("Access denied"));
+    wait("the password is refused", || server.program.output().contains("Access denied"));
     file("password", "\u{feff}correct horse\r\n");
     database.wait_for_lines(3);
 

@@ -1,10 +1,10 @@
 //! Pipelines at the agent.
 
 use super::{REDACT, apply, apply_now, config, login, pipeline, redactions};
-use crate::logs::harness::{LogAgent, Server, numbered, wait_for};
+use crate::logs::harness::{LogAgent, Server, numbered};
 use crate::support::PREVIOUS;
 use std::io::Write;
-use strobe_tests::Folder;
+use strobe_tests::{Folder, wait};
 
 #[test]
 fn a_host_redacts_from_its_first_line_and_follows_every_version() {
@@ -20,7 +20,7 @@ fn a_host_redacts_from_its_first_line_and_follows_every_version() {
     assert_eq!(redactions(&server, WEB, 1), [true]);
 
     // A host that collects logs is the canary.
-    wait_for("it is known to collect logs", || server.metric("strobe_log_uplink_up").is_some());
+    wait("it is known to collect logs", || server.metric("strobe_log_uplink_up").is_some());
     let printed = apply(&server.dir, "", &[]).unwrap();
     assert!(printed.contains("1 of 1 hosts that collect logs"), "{printed}");
     assert!(printed.contains("the trial on web"), "{printed}");
@@ -53,14 +53,14 @@ fn each_line_is_processed_once_by_its_agent_or_else_by_the_broker() {
         let selector = format!("{{instance=\"{name}\", job=\"node\", service_name=\"app\"}}");
         assert_eq!(redactions(&server, &selector, 3), [true; 3]);
     }
-    wait_for("both are counted", || {
+    wait("both are counted", || {
         server.metric("sum(logins_total{instance=\"locked\"})") == Some(3)
             && server.metric("sum(logins_total{instance=\"web\"})") == Some(3)
     });
     assert_eq!(server.metric("strobe_log_pipeline_lines_total{instance=\"\"}"), Some(3));
     assert_eq!(server.metric("min_over_time(logins_total{instance=\"web\"}[1h])"), Some(0));
 
-    wait_for("all hosts run the version", || {
+    wait("all hosts run the version", || {
         let status = config(&server.dir, &["status", "--json"]).unwrap();
         let status: serde_json::Value = serde_json::from_str(&status).unwrap();
         let hosts = status["hosts"].as_array().unwrap();
@@ -68,7 +68,7 @@ fn each_line_is_processed_once_by_its_agent_or_else_by_the_broker() {
     });
 
     apply_now(&server, "");
-    wait_for("the series ends", || server.metric("logins_total{instance=\"web\"}").is_none());
+    wait("the series ends", || server.metric("logins_total{instance=\"web\"}").is_none());
 }
 
 #[test]
@@ -95,12 +95,12 @@ fn the_beginning_of_a_line_is_not_stored_again_after_a_restart() {
     let mut file = std::fs::File::create(agent.logs.join("app.log")).unwrap();
     file.write_all(b"loading").unwrap();
     agent.program.start();
-    wait_for("the beginning is stored", || server.lines(WEB) == ["> loading"]);
+    wait("the beginning is stored", || server.lines(WEB) == ["> loading"]);
 
     agent.program.stop();
     file.write_all(b" done\nnext\n").unwrap();
     agent.program.start();
-    wait_for("the rest is stored", || server.lines(WEB).len() >= 3);
+    wait("the rest is stored", || server.lines(WEB).len() >= 3);
     let mut lines = server.lines(WEB);
     lines.sort();
     assert_eq!(lines, [" done", "> loading", "> next"]);
@@ -132,7 +132,7 @@ fn a_new_host_waits_while_its_broker_cannot_send_pipelines() {
     server.restart();
     let agent = server.agent(&folder, "web", &[]);
     agent.append("app.log", &[login(0)]);
-    wait_for("the line is read", || server.metric("strobe_log_input_entries_total") == Some(1));
+    wait("the line is read", || server.metric("strobe_log_input_entries_total") == Some(1));
     assert_eq!(server.metric("strobe_log_uplink_unacknowledged_bytes"), Some(0));
 
     server.program.stop();
@@ -158,9 +158,9 @@ fn batches_may_vanish_or_outgrow_their_limit() {
     agent.program.start();
 
     let app = r#"{service_name="app"} | drop field0, field1, field2, field3"#;
-    wait_for("the large lines are stored", || server.lines(app) == numbered(0..1_500));
+    wait("the large lines are stored", || server.lines(app) == numbered(0..1_500));
     let noise = r#"{service_name="noise"}"#;
-    wait_for("the last line is stored", || server.lines(noise) == ["the end"]);
+    wait("the last line is stored", || server.lines(noise) == ["the end"]);
 }
 
 #[test]
@@ -177,13 +177,13 @@ fn a_local_file_is_reloaded_and_survives_a_mistake() {
     assert_eq!(redactions(&server, WEB, 1), [true]);
 
     write("{redakt = ['emails']}");
-    wait_for("it is reported", || server.metric("strobe_log_pipeline_file_valid") == Some(0));
+    wait("it is reported", || server.metric("strobe_log_pipeline_file_valid") == Some(0));
     assert!(agent.program.output().contains("agent.toml, line 6"));
     agent.append("app.log", &[login(1)]);
     assert_eq!(redactions(&server, WEB, 2), [true, true]);
 
     write("{redact = ['cards']}");
-    wait_for("it is reloaded", || server.metric("strobe_log_pipeline_file_valid") == Some(1));
+    wait("it is reloaded", || server.metric("strobe_log_pipeline_file_valid") == Some(1));
     agent.append("app.log", &[login(2)]);
     assert_eq!(redactions(&server, WEB, 3), [true, true, false]);
 }

@@ -6,13 +6,13 @@ use super::{
 };
 use crate::access::support::{StrobeSetup, TestStrobe};
 use crate::logs::harness::{
-    HOUR_NS, Server, entries_of, lines_of, program_path, range_query, wait_for, wall_ns,
+    HOUR_NS, Server, entries_of, lines_of, program_path, range_query, wall_ns,
 };
 use crate::support::{Broker, Cluster};
 use serde_json::json;
 use std::path::Path;
 use std::process::Command;
-use strobe_tests::{Folder, escape, http_get, reserve_address};
+use strobe_tests::{Folder, escape, http_get, reserve_address, wait};
 
 #[test]
 fn pushed_lines_are_redacted_from_the_first_request_after_a_start() {
@@ -57,7 +57,7 @@ fn a_pipeline_does_not_carry_a_writer_out_of_its_scope() {
 
     let owner = "alice@example.org";
     let key = strobe.create_key("alice", "writer", &format!("owner=\"{owner}\""));
-    wait_for("the push is refused", || {
+    wait("the push is refused", || {
         let stream = json!({"stream": {"owner": owner}, "values": [[wall_ns().to_string(), "x"]]});
         let push = json!({"streams": [stream]});
         let response = strobe.with_key(&key).post_json("/loki/api/v1/push", &push);
@@ -111,11 +111,11 @@ fn the_fleet_changes_retention_and_limits_also_across_a_restart() {
 
     let printed = apply(&server.dir, "", &["--now"]).unwrap();
     assert!(printed.contains("a rollback cannot restore that"), "{printed}");
-    wait_for("the line expires", || server.lines(PUSHED).is_empty());
+    wait("the line expires", || server.lines(PUSHED).is_empty());
 
     apply_now(&server, "[broker.logs]\nquery_lines_max = 10");
     let search = format!("/loki/api/v1/query_range?query={}&limit=11", escape(PUSHED));
-    wait_for("the limit applies", || http_get(&server.http, &search).unwrap().0 == 400);
+    wait("the limit applies", || http_get(&server.http, &search).unwrap().0 == 400);
 }
 
 #[test]
@@ -135,7 +135,7 @@ fn a_cluster_needs_all_members_upgraded_and_no_quorum_to_redact() {
     assert!(printed.contains("runs an older version"), "{printed}");
 
     cluster.upgrade(1);
-    wait_for("it is accepted", || {
+    wait("it is accepted", || {
         let applied = apply(Path::new(&dir), &pipeline(REDACT), &["--now"]);
         applied.is_ok() || config(Path::new(&dir), &["show"]).is_ok_and(|it| it.contains("emails"))
     });
@@ -144,8 +144,8 @@ fn a_cluster_needs_all_members_upgraded_and_no_quorum_to_redact() {
     cluster.kill(1);
     cluster.kill(0);
     cluster.restart(0);
-    wait_for("the broker is up", || http_get(&addresses[0], "/-/healthy").is_ok());
-    wait_for("the push is stored", || push_at(&addresses[0], wall_ns(), &login(0)) == 204);
+    wait("the broker is up", || http_get(&addresses[0], "/-/healthy").is_ok());
+    wait("the push is stored", || push_at(&addresses[0], wall_ns(), &login(0)) == 204);
     let answer = cluster.get(0, "/loki/api/v1/query_range", &range_query(PUSHED, 0));
     let lines = lines_of(&entries_of(&answer));
     assert!(lines.len() == 1 && !lines[0].contains("alice"), "{lines:?}");

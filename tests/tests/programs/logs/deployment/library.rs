@@ -1,10 +1,10 @@
 //! Pipelines for the records of the client library.
 
 use super::{REDACT, apply_now, login, pipeline, redactions};
-use crate::logs::harness::{Server, wait_for};
+use crate::logs::harness::Server;
 use std::time::Duration;
 use strobe_log::{Field, FlushOutcome, Level, Logger};
-use strobe_tests::Folder;
+use strobe_tests::{Folder, wait};
 
 #[test]
 fn records_are_redacted_on_both_ways() {
@@ -18,9 +18,7 @@ fn records_are_redacted_on_both_ways() {
     for builder in [Logger::builder("shop").socket(socket), Logger::builder("shop").broker(url)] {
         let logger = builder.capture_panics(false).print_warnings(false).build().unwrap();
         logger.log(Level::Info, login(0), &[Field::new("user", &"alice@example.org")]);
-        wait_for("it is delivered", || {
-            logger.flush(Duration::from_secs(1)) == FlushOutcome::Delivered
-        });
+        wait("it is delivered", || logger.flush(Duration::from_secs(1)) == FlushOutcome::Delivered);
     }
     assert_eq!(redactions(&server, r#"{service_name="shop"} | user!~"alice.*|""#, 2), [true, true]);
 }

@@ -31,7 +31,7 @@ fn apply_now(server: &Server, text: &str) {
 }
 
 fn wait_until_in_force(dir: &Path) {
-    crate::logs::harness::wait_for("the broker runs the version", || {
+    strobe_tests::wait("the broker runs the version", || {
         let status = config(dir, &["status", "--json"]).unwrap();
         let status: serde_json::Value = serde_json::from_str(&status).unwrap();
         let brokers = status["brokers"].as_array().unwrap();
@@ -66,7 +66,7 @@ fn login(number: usize) -> String {
 
 /// Waits for `count` lines of a selector, and returns for each whether its address was redacted.
 fn redactions(server: &Server, selector: &str, count: usize) -> Vec<bool> {
-    crate::logs::harness::wait_for(selector, || server.lines(selector).len() >= count);
+    strobe_tests::wait(selector, || server.lines(selector).len() >= count);
     server.lines(selector).iter().map(|line| !line.contains("alice")).collect()
 }
 

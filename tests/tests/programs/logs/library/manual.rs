@@ -2,10 +2,10 @@
 
 use super::search;
 use crate::access::support::TestStrobe;
-use crate::logs::harness::{Server, wait_for};
+use crate::logs::harness::Server;
 use crate::logs::python::python;
 use std::process::Command;
-use strobe_tests::Folder;
+use strobe_tests::{Folder, wait};
 
 #[test]
 fn pythons_syslog_handler_reaches_the_agent() {
@@ -14,11 +14,11 @@ fn pythons_syslog_handler_reaches_the_agent() {
     let socket = folder.path().join("syslog");
     let _agent =
         server.agent(&folder, "web", &["--syslog", &format!("unix://{}", socket.display())]);
-    wait_for("the agent listens", || socket.exists());
+    wait("the agent listens", || socket.exists());
     run(&mut python(), &example("SysLogHandler").replace("/run/strobe", folder.text()));
 
     let query = r#"{service_name="shop"} | detected_level="warn" | pid!="""#;
-    wait_for(query, || !server.lines(query).is_empty());
+    wait(query, || !server.lines(query).is_empty());
     assert_eq!(server.lines(query), ["order 42 is not paid"]);
 }
 

@@ -5,11 +5,11 @@ mod manual;
 
 use crate::access::client::{HttpClient, encode_form};
 use crate::access::support::TestStrobe;
-use crate::logs::harness::{LogAgent, Server, entries_of, lines_of, numbered, wait_for};
+use crate::logs::harness::{LogAgent, Server, entries_of, lines_of, numbered};
 use std::path::PathBuf;
 use std::time::Duration;
 use strobe_log::{Field, FlushOutcome, Level, Logger};
-use strobe_tests::{Folder, pause, reserve_address};
+use strobe_tests::{Folder, pause, reserve_address, wait};
 
 /// A server, and an agent whose only log input is the socket.
 struct SocketFleet {
@@ -28,16 +28,14 @@ impl SocketFleet {
             LogAgent::without_logs(&folder.path().join("web"), &server.quic, &server.dir);
         agent.program.command().arg("--log-socket").arg(&socket);
         agent.program.start();
-        wait_for("the agent listens", || socket.exists());
+        wait("the agent listens", || socket.exists());
         Self { server, agent, socket, folder }
     }
 }
 
 #[track_caller]
 fn deliver(logger: &Logger) {
-    wait_for("all is delivered", || {
-        logger.flush(Duration::from_secs(1)) == FlushOutcome::Delivered
-    });
+    wait("all is delivered", || logger.flush(Duration::from_secs(1)) == FlushOutcome::Delivered);
 }
 
 fn search(http: &HttpClient, query: &str) -> Vec<String> {
@@ -53,7 +51,7 @@ fn records_are_stored_once_while_agent_and_broker_are_killed() {
     let logger = builder.capture_panics(false).build().unwrap();
 
     // An agent that is killed during its enrolment has spent its token, and has no certificate.
-    wait_for("it is enrolled", || fleet.server.metric(r#"up{instance="web"}"#) == Some(1));
+    wait("it is enrolled", || fleet.server.metric(r#"up{instance="web"}"#) == Some(1));
 
     let rounds = std::env::var("STROBE_ROUNDS").map_or(4, |text| text.parse().unwrap());
     for round in 0..rounds {
@@ -107,7 +105,7 @@ fn drops_show_as_a_gap_marker_and_in_the_agents_metrics() {
     );
     assert!(dropped > 0);
     let metric = r#"strobe_log_input_lost_records_total{input="socket"}"#;
-    wait_for(metric, || fleet.server.metric(metric) >= Some(dropped));
+    wait(metric, || fleet.server.metric(metric) >= Some(dropped));
 }
 
 #[test]
@@ -135,7 +133,7 @@ fn a_broker_takes_records_over_https_once_and_only_within_the_keys_scope() {
     for (key, status) in [("wrong", "status 401"), (&bank, "status 403")] {
         let logger = open(key);
         logger.log(Level::Info, status, &[]);
-        wait_for(status, || logger.stats().delivery_error.is_some_and(|why| why.contains(status)));
+        wait(status, || logger.stats().delivery_error.is_some_and(|why| why.contains(status)));
     }
     assert_eq!(search(&reader, r#"{team="shop"}"#), [""; 0]);
 
@@ -151,7 +149,7 @@ fn a_broker_takes_records_over_https_once_and_only_within_the_keys_scope() {
     );
     for _ in 0..2 {
         let logger = open(&shop);
-        wait_for("the spool is delivered", || logger.stats().delivered == 2);
+        wait("the spool is delivered", || logger.stats().delivered == 2);
         drop(logger);
         std::fs::remove_dir_all(&spool).unwrap();
         let _ = std::fs::rename(&copy, &spool);

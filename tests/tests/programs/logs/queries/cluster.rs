@@ -1,7 +1,7 @@
 //! Any broker answers for all, and says which one it could not ask.
 
 use super::{ALL, TailSocket, loki_url, push_here, texts};
-use crate::access::client::{HttpClient, PATIENCE_S, repeat};
+use crate::access::client::{HttpClient, repeat};
 use crate::access::support::TestStrobe;
 use crate::support::redis::now_ms;
 use nix::sys::signal::Signal;
@@ -51,5 +51,5 @@ fn a_stopped_broker_is_named_and_a_tail_catches_up_with_it() {
     all[0].command(&["logs", "delete", &format!("{ALL} |= `at`"), "--from", "1h", "-y"]).unwrap();
     assert_eq!(texts(&clients[1].json(&url)["data"]["result"]), ["meanwhile"]);
     all[2].restart();
-    wait("the deletion is fetched", PATIENCE_S, || complete(2) == ["meanwhile", "resumed"]);
+    wait("the deletion is fetched", || complete(2) == ["meanwhile", "resumed"]);
 }

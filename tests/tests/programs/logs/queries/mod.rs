@@ -7,9 +7,7 @@ mod rights;
 mod statistics;
 mod web_socket;
 
-use crate::access::client::{
-    ClientStream, HttpClient, PATIENCE_S, encode_form, now_ms, until_available,
-};
+use crate::access::client::{ClientStream, HttpClient, encode_form, now_ms, until_available};
 use crate::access::support::{StrobeSetup, TestStrobe};
 use serde_json::{Value, json};
 use std::process::Command;
@@ -117,7 +115,7 @@ impl Follower {
     /// Waits until it has printed `text`, and returns all that it has printed.
     fn wait_for(&self, text: &str) -> String {
         let printed = || std::fs::read_to_string(&self.log).unwrap();
-        wait(text, PATIENCE_S, || printed().contains(text));
+        wait(text, || printed().contains(text));
         printed()
     }
 }

@@ -3,7 +3,7 @@
 use super::{
     ALL, SECOND_NS, logs_command, loki_url, push, push_here, push_now, seconds_ago_ns, start_open,
 };
-use crate::access::client::{HttpClient, PATIENCE_S, encode_form};
+use crate::access::client::{HttpClient, encode_form};
 use crate::access::support::TestStrobe;
 use serde_json::{Value, json};
 use strobe_tests::wait;
@@ -23,13 +23,13 @@ fn promql(http: &HttpClient, query: &str) -> Vec<Value> {
 }
 
 fn wait_for_series(http: &HttpClient, query: &str) {
-    wait(query, PATIENCE_S, || !promql(http, query).is_empty());
+    wait(query, || !promql(http, query).is_empty());
 }
 
 /// Waits until the broker has counted this many lines since its start.
 fn wait_for_analysis(http: &HttpClient, lines: u32) {
     let wanted = format!("strobe_broker_log_analysis_lines_total {lines}\n");
-    wait(&wanted, PATIENCE_S, || http.get("/metrics").text.contains(&wanted));
+    wait(&wanted, || http.get("/metrics").text.contains(&wanted));
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn a_cluster_shares_its_patterns_and_a_drain_counts_nothing_twice() {
     let shop = json!({ "service_name": "shop", "team": "shop" });
 
     push_here(&clients[2], &shop, seconds_ago_ns(3), &requests(20));
-    wait("the others learn", PATIENCE_S, || {
+    wait("the others learn", || {
         let is_taught = |http: &HttpClient| {
             !http.get("/metrics").text.contains("log_analysis_pattern_bytes 0\n")
         };
@@ -124,9 +124,7 @@ fn a_cluster_shares_its_patterns_and_a_drain_counts_nothing_twice() {
             .find_map(|line| line.strip_prefix("strobe_broker_log_entries_stored_total "));
         count.unwrap().parse::<u32>().unwrap()
     };
-    wait("the logs are handed over", PATIENCE_S, || {
-        stored(&clients[0]) + stored(&clients[1]) == 22
-    });
+    wait("the logs are handed over", || stored(&clients[0]) + stored(&clients[1]) == 22);
     for (http, lines) in clients.iter().zip([7, 9]) {
         push_here(http, &shop, seconds_ago_ns(0), &requests(7));
         wait_for_analysis(http, lines);

@@ -1,7 +1,6 @@
 //! `/loki/api/v1/tail`.
 
 use super::{ALL, TailSocket, push, push_now, seconds_ago_ns, start_open};
-use crate::access::client::PATIENCE_S;
 use serde_json::json;
 use strobe_tests::wait;
 use tungstenite::Message;
@@ -37,7 +36,7 @@ fn a_tail_sends_the_latest_lines_and_then_each_new_one() {
         Vec::from_iter(std::iter::from_fn(|| TailSocket::open(http, &[query]).ok()).take(40));
     assert_eq!(others.len() + 2, 32);
     others.pop();
-    wait("a closed tail makes room", PATIENCE_S, || TailSocket::open(http, &[query]).is_ok());
+    wait("a closed tail makes room", || TailSocket::open(http, &[query]).is_ok());
 }
 
 #[test]

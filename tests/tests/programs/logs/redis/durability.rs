@@ -3,12 +3,12 @@
 use super::{
     ask, delete, documented_user, figure, lines_body, push, start_redis_cluster, try_push,
 };
-use crate::logs::harness::{Server, entries_of, lines_of, numbered, range_query, wait_for};
+use crate::logs::harness::{Server, entries_of, lines_of, numbered, range_query};
 use crate::support::redis::Server as Redis;
 use crate::support::{Broker, Cluster};
 use nix::sys::signal::Signal;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use strobe_tests::{Folder, reserve_address, run};
+use strobe_tests::{Folder, reserve_address, run, wait};
 
 #[test]
 fn an_empty_directory_gets_every_line_back_once_but_no_deleted_one() {
@@ -17,7 +17,7 @@ fn an_empty_directory_gets_every_line_back_once_but_no_deleted_one() {
     let mut server = Server::start(&folder, &["--store", &redis.url(), "--set", COPIED]);
     let mut agent = server.agent(&folder, "web", &[]);
     agent.append("app.log", &numbered(0..20));
-    wait_for("the agent's lines are copied", || figure(&server, "copied_lines_total") == 20);
+    wait("the agent's lines are copied", || figure(&server, "copied_lines_total") == 20);
     agent.program.kill();
 
     // This is more than a page, so some are sealed.
@@ -26,7 +26,7 @@ fn an_empty_directory_gets_every_line_back_once_but_no_deleted_one() {
     push(&server.http, &lines_body("shop", &["before", "secret", "after"]));
     let mark = || ask(&redis, &["hget", &copy_keys(&redis)[0], "deletions"]);
     delete(&server, r#"{service_name="shop"} |= "secret""#);
-    wait_for("the deletion is applied in Redis", || !mark().is_empty());
+    wait("the deletion is applied in Redis", || !mark().is_empty());
 
     // The second loss takes the directory that has recovered the first.
     let mut expected = vec!["before", "after"];
@@ -41,7 +41,7 @@ fn an_empty_directory_gets_every_line_back_once_but_no_deleted_one() {
 
     push(&server.http, &lines_body("shop", &["last"]));
     assert_eq!(figure(&server, "copied_lines_total"), 1, "recovered lines are not copied again");
-    wait_for("the hot tier has the new line", || figure(&server, "hot_lines_total") > 0);
+    wait("the hot tier has the new line", || figure(&server, "hot_lines_total") > 0);
     assert_eq!(figure(&server, "hot_lines_total"), 1, "or counted again");
 }
 
@@ -82,12 +82,12 @@ fn an_agent_keeps_its_lines_while_redis_hangs() {
 
     redis.signal(Signal::SIGSTOP);
     agent.append("app.log", &numbered(0..20));
-    wait_for("the agent is told why", || agent.program.output().contains("wal+redis"));
+    wait("the agent is told why", || agent.program.output().contains("wal+redis"));
     assert_eq!(server.lines(WEB), numbered(0..20));
 
     redis.signal(Signal::SIGCONT);
     agent.append("app.log", &numbered(20..30));
-    wait_for("the agent goes on", || server.lines(WEB) == numbered(0..30));
+    wait("the agent goes on", || server.lines(WEB) == numbered(0..30));
 
     // A later acknowledgement covers all that was committed before it.
     push(&server.http, &lines_body("shop", &["later"]));
@@ -110,7 +110,7 @@ fn logs_stop_at_their_share_of_redis_and_all_acknowledged_ones_are_kept() {
         let line = noise(acknowledged.len());
         let body = lines_body("shop", &[&line]);
         let mut outcome = Ok(());
-        wait_for("Redis answers", || {
+        wait("Redis answers", || {
             outcome = try_push(&server.http, &body);
             outcome.as_ref().err().is_none_or(|why| why.contains("maxmemory"))
         });
@@ -135,7 +135,7 @@ fn encryption_converts_the_copy_and_removes_the_hot_tier() {
     let redis = Redis::start();
     let mut server = Server::start(&folder, &["--store", &redis.url(), "--set", COPIED]);
     push(&server.http, &lines_body("shop", &["Zq7kP2 plain"]));
-    wait_for("the line is in the hot tier", || figure(&server, "hot_lines_total") == 1);
+    wait("the line is in the hot tier", || figure(&server, "hot_lines_total") == 1);
     let is_readable = || {
         let pages = copy_keys(&redis).into_iter().flat_map(|key| ask(&redis, &["hvals", &key]));
         pages.collect::<String>().contains("Zq7kP2")
@@ -148,7 +148,7 @@ fn encryption_converts_the_copy_and_removes_the_hot_tier() {
     server.program.command().args(["--encryption-key-file", &key]);
     server.restart();
     push(&server.http, &lines_body("shop", &["Zq7kP2 encrypted"]));
-    wait_for("only the encrypted copy is left", || {
+    wait("only the encrypted copy is left", || {
         let keys = ask(&redis, &["keys", "monitor:lines:*"]);
         !is_readable() && keys.iter().all(|key| key.contains(":cop") || key.contains(":mark:"))
     });
@@ -174,7 +174,7 @@ fn the_survivors_of_a_cluster_recover_the_streams_of_that_class() {
     let store = |service: &str, line: &str| {
         let labels = serde_json::json!({ "service_name": service });
         let http = crate::access::client::HttpClient::new(&addresses[2]);
-        wait_for("it is stored", || {
+        wait("it is stored", || {
             http.store_here(&labels, crate::support::redis::now_ms(), &[line]).status == 200
         });
     };
@@ -190,7 +190,7 @@ fn the_survivors_of_a_cluster_recover_the_streams_of_that_class() {
     assert!(is_ok, "{said}{why}");
     let copied =
         |cluster: &Cluster| cluster.metric(2, "strobe_broker_redis_log_copied_lines_total");
-    wait_for("the class is in force", || copied(&cluster) == Some(1));
+    wait("the class is in force", || copied(&cluster) == Some(1));
 
     store("other", "class wal");
     store("shop", "late");
@@ -198,7 +198,7 @@ fn the_survivors_of_a_cluster_recover_the_streams_of_that_class() {
     for at in 0..2 {
         let query = range_query(r#"{service_name=~".+"}"#, 0);
         let search = || lines_of(&entries_of(&cluster.get(at, "/loki/api/v1/query_range", &query)));
-        wait_for("the lines are recovered", || !search().is_empty());
+        wait("the lines are recovered", || !search().is_empty());
         assert_eq!(search(), ["early", "late"]);
     }
 }

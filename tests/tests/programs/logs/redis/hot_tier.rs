@@ -1,11 +1,11 @@
 //! What other programs find in Redis.
 
 use super::{ask, delete, documented_user, figure, lines_body, push};
-use crate::logs::harness::{Server, numbered, wait_for};
+use crate::logs::harness::{Server, numbered};
 use crate::support::redis::Server as Redis;
 use nix::sys::signal::Signal;
 use serde_json::json;
-use strobe_tests::Folder;
+use strobe_tests::{Folder, wait};
 
 #[test]
 fn lines_counters_and_leaderboards_have_the_documented_layout() {
@@ -22,7 +22,7 @@ fn lines_counters_and_leaderboards_have_the_documented_layout() {
     push(&server.http, &body);
     push(&server.http, &body);
     push(&server.http, &lines_body("web", &numbered(0..400)));
-    wait_for("the lines are in Redis", || figure(&server, "hot_lines_total") == 402);
+    wait("the lines are in Redis", || figure(&server, "hot_lines_total") == 402);
 
     let first = ask(&redis, &["xrange", "monitor:lines:recent:db", "-", "+", "count", "1"]);
     let line = "ERROR no mail for ann@example.org";
@@ -47,7 +47,7 @@ fn lines_counters_and_leaderboards_have_the_documented_layout() {
     }
 
     delete(&server, r#"{service_name="db"} |= "ann@""#);
-    wait_for("the patterns are gone", || top(&redis, "patterns").is_empty());
+    wait("the patterns are gone", || top(&redis, "patterns").is_empty());
     let left = ask(&redis, &["xrange", "monitor:lines:recent:db", "-", "+"]).join(" ");
     assert!(left.contains("stays") && !left.contains("ann@"), "{left}");
     assert_eq!(ask(&redis, &["acl", "log"]), [""; 0]);
@@ -59,20 +59,20 @@ fn a_redis_that_hangs_or_fills_up_does_not_stop_ingest() {
     let redis = Redis::start();
     let server = Server::start(&folder, &["--store", &redis.url()]);
     push(&server.http, &lines_body("web", &numbered(0..10)));
-    wait_for("the lines are in Redis", || figure(&server, "hot_lines_total") == 10);
+    wait("the lines are in Redis", || figure(&server, "hot_lines_total") == 10);
 
     redis.signal(Signal::SIGSTOP);
     push(&server.http, &lines_body("web", &numbered(10..20)));
-    wait_for("the failure is counted", || figure(&server, "failures_total") > 0);
+    wait("the failure is counted", || figure(&server, "failures_total") > 0);
     assert!(figure(&server, "lag_milliseconds") > 0);
     redis.signal(Signal::SIGCONT);
-    wait_for("Redis catches up", || figure(&server, "lag_milliseconds") == 0);
+    wait("Redis catches up", || figure(&server, "lag_milliseconds") == 0);
     assert_eq!(top(&redis, "services"), ["web", "20"]);
 
     // A sender cannot make keys without limit.
     let streams = (0..300).map(|at| lines_body(&format!("s{at}"), &["a"])["streams"][0].clone());
     push(&server.http, &json!({"streams": streams.collect::<Vec<_>>()}));
-    wait_for("the lines are in Redis", || figure(&server, "hot_lines_total") == 320);
+    wait("the lines are in Redis", || figure(&server, "hot_lines_total") == 320);
     assert_eq!(ask(&redis, &["keys", "monitor:lines:recent:*"]).len(), 257);
     assert_eq!(ask(&redis, &["xlen", "monitor:lines:recent:_other"]), ["45"]);
 
@@ -80,7 +80,7 @@ fn a_redis_that_hangs_or_fills_up_does_not_stop_ingest() {
     ask(&redis, &["setrange", "other", "30000000", "x"]);
     ask(&redis, &["config", "set", "maxmemory", "42000000"]);
     push(&server.http, &lines_body("web", &numbered(20..30)));
-    wait_for("the streams are gone", || ask(&redis, &["keys", "*:recent:*"]).is_empty());
+    wait("the streams are gone", || ask(&redis, &["keys", "*:recent:*"]).is_empty());
     assert_eq!(figure(&server, "hot_dropped_total"), 10);
     assert_eq!(server.lines(r#"{service_name="web"}"#), numbered(0..30));
 }

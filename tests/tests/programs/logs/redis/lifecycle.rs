@@ -2,13 +2,13 @@
 
 use super::durability::{COPIED, SHOP, copy_keys, lose_disk};
 use super::{ask, delete, figure, lines_body, push};
-use crate::logs::harness::{HOUR_NS, Server, entries_of, lines_of, range_query, wait_for, wall_ns};
+use crate::logs::harness::{HOUR_NS, Server, entries_of, lines_of, range_query, wall_ns};
 use crate::support::redis::Server as Redis;
 use crate::support::{Broker, Cluster};
 use serde_json::{Value, json};
 use std::time::Duration;
 use strobe_log::{FlushOutcome, Level, Logger};
-use strobe_tests::{Folder, reserve_address, run};
+use strobe_tests::{Folder, reserve_address, run, wait};
 
 /// Queries answered without a warning from the part of the lines that had been recovered so far.
 #[test]
@@ -26,7 +26,7 @@ fn queries_warn_until_the_lines_of_their_time_are_recovered() {
     // A full disk stops the recovery.
     let mut server =
         Server::start(&folder, &["--store", &url, "--set", "broker.free_min=1000000GiB"]);
-    wait_for("the copy is adopted", || figure(&server, "pages_to_recover") > 0);
+    wait("the copy is adopted", || figure(&server, "pages_to_recover") > 0);
     assert!(warns_of_recovery(&server.loki("query_range", &range_query(SHOP, 0))));
     assert!(warns_of_recovery(&server.loki("labels", "")));
     assert!(!warns_of_recovery(&server.loki("query_range", &range_query(SHOP, later_ns))));
@@ -34,7 +34,7 @@ fn queries_warn_until_the_lines_of_their_time_are_recovered() {
 
     let server = Server::start(&folder, &["--store", &url]);
     let search = || server.loki("query_range", &range_query(r#"{service_name=~".+"}"#, 0));
-    wait_for("the warning ends", || !warns_of_recovery(&search()));
+    wait("the warning ends", || !warns_of_recovery(&search()));
     assert_eq!(lines_of(&entries_of(&search())), ["one", "two"]);
 }
 
@@ -50,7 +50,7 @@ fn an_empty_broker_warns_until_it_has_reached_redis() {
     let warns = || warns_of_recovery(&server.loki("query_range", &range_query(SHOP, 0)));
     assert!(warns());
     let _redis = Redis::start_at(port, &[]);
-    wait_for("the warning ends", || !warns());
+    wait("the warning ends", || !warns());
 }
 
 #[test]
@@ -75,7 +75,7 @@ fn the_lines_of_a_drained_broker_outlive_all_disks() {
     let (is_ok, said, why) =
         run("strobe", &["cluster", "drain", &id.to_string(), "--dir", &cluster.dir(0)]);
     assert!(is_ok, "{said}{why}");
-    wait_for("it has left", || cluster.status(0).members.iter().all(|member| member.id != id));
+    wait("it has left", || cluster.status(0).members.iter().all(|member| member.id != id));
     push(&addresses[0], &lines_body("shop", &["stayed"]));
     let answer = cluster.get(0, "/loki/api/v1/query_range", &range_query(SHOP, 0));
     assert_eq!(lines_of(&entries_of(&answer)), ["drained", "stayed"]);
@@ -85,7 +85,7 @@ fn the_lines_of_a_drained_broker_outlive_all_disks() {
     let folder = Folder::new("log-copy-drain");
     let server = Server::start(&folder, &["--store", &url]);
     let search = || server.loki("query_range", &range_query(SHOP, 0));
-    wait_for("the recovery is over", || !warns_of_recovery(&search()));
+    wait("the recovery is over", || !warns_of_recovery(&search()));
     assert_eq!(server.lines(SHOP), ["drained", "stayed"]);
 }
 
@@ -98,7 +98,7 @@ fn a_test_restore_leaves_the_live_brokers_lines_in_redis_alone() {
     push(&live.http, &lines_body("shop", &["live"]));
     let backup = format!("{}/backup", folder.text());
     assert!(run("strobe", &["backup", &backup, "--dir", live.dir.to_str().unwrap()]).0);
-    wait_for("the line is in the hot tier", || figure(&live, "hot_lines_total") == 1);
+    wait("the line is in the hot tier", || figure(&live, "hot_lines_total") == 1);
     let contents = || {
         let copies = copy_keys(&redis).into_iter().flat_map(|key| ask(&redis, &["hvals", &key]));
         let recent = ask(&redis, &["xrange", "monitor:lines:recent:shop", "-", "+"]);
@@ -110,7 +110,7 @@ fn a_test_restore_leaves_the_live_brokers_lines_in_redis_alone() {
     let mut refused = Server::new(&other, &["--store", &url, "--set", COPIED]);
     assert!(run("strobe", &["restore", &backup, "--dir", refused.dir.to_str().unwrap()]).0);
     refused.program.start();
-    wait_for("it refuses the live broker's Redis", || !refused.program.process().is_running());
+    wait("it refuses the live broker's Redis", || !refused.program.process().is_running());
 
     let mut restored = Server::start(&other, &[]);
     assert_eq!(restored.lines(SHOP), ["live"]);
@@ -140,7 +140,7 @@ fn pages_expire_when_the_retention_is_lowered() {
     // A line that is copied later is kept from its timestamp.
     server.program.command().args(["--store", &url, "--set", COPIED]);
     server.restart();
-    wait_for("the line is copied", || copy_keys(&redis).len() == 2);
+    wait("the line is copied", || copy_keys(&redis).len() == 2);
     for key in ask(&redis, &["keys", "monitor:lines:*"]) {
         assert_ne!(ask(&redis, &["ttl", &key]), ["-1"], "{key} never expires");
     }
@@ -148,7 +148,7 @@ fn pages_expire_when_the_retention_is_lowered() {
 
     server.program.command().args(["--set", "broker.logs.redis_retention=1h"]);
     server.restart();
-    wait_for("only the index is left", || copy_keys(&redis).len() == 1);
+    wait("only the index is left", || copy_keys(&redis).len() == 1);
     assert_eq!(server.lines(SHOP), ["old"]);
 }
 
@@ -163,11 +163,11 @@ fn the_client_library_keeps_its_records_until_redis_has_them() {
 
     drop(redis);
     logger.log(Level::Info, "record", &[]);
-    wait_for("the record is stored", || server.lines(SHOP) == ["record"]);
+    wait("the record is stored", || server.lines(SHOP) == ["record"]);
     assert_ne!(logger.flush(Duration::from_millis(500)), FlushOutcome::Delivered);
 
     let _redis = Redis::start_at(port, &[]);
-    wait_for("it is delivered", || logger.flush(Duration::from_secs(1)) == FlushOutcome::Delivered);
+    wait("it is delivered", || logger.flush(Duration::from_secs(1)) == FlushOutcome::Delivered);
     lose_disk(&mut server);
     assert_eq!(server.lines(SHOP), ["record"]);
 }

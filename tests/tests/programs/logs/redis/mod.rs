@@ -4,11 +4,11 @@ mod durability;
 mod hot_tier;
 mod lifecycle;
 
-use crate::logs::harness::{Server, wait_for, wall_ns};
+use crate::logs::harness::{Server, wall_ns};
 use crate::support::redis::Server as Redis;
 use serde_json::{Value, json};
 use std::process::Command;
-use strobe_tests::{http, http_get};
+use strobe_tests::{http, http_get, wait};
 
 /// Returns the lines of Redis's reply.
 fn ask(redis: &Redis, command: &[&str]) -> Vec<String> {
@@ -24,7 +24,7 @@ fn start_redis_cluster() -> Redis {
     let bus_port = bus.rsplit(':').next().unwrap();
     let redis = Redis::start_with(&["--cluster-enabled", "yes", "--cluster-port", bus_port]);
     ask(&redis, &["cluster", "addslotsrange", "0", "16383"]);
-    wait_for("the Redis Cluster is up", || {
+    wait("the Redis Cluster is up", || {
         ask(&redis, &["cluster", "info"]).iter().any(|line| line.contains("cluster_state:ok"))
     });
     redis
@@ -59,7 +59,7 @@ fn try_push(address: &str, body: &Value) -> Result<(), String> {
 
 /// Repeats a push until it is acknowledged, as a sender would.
 fn push(address: &str, body: &Value) {
-    wait_for("the push is acknowledged", || try_push(address, body).is_ok());
+    wait("the push is acknowledged", || try_push(address, body).is_ok());
 }
 
 fn delete(server: &Server, query: &str) {

@@ -2,7 +2,6 @@
 
 use super::{ReaderView, Runner};
 use crate::model::clock::{DAY_MS, HOUR_MS, MINUTE_MS};
-use crate::model::fleet::PATIENCE_S;
 use crate::model::lines::{KINDS, LineAnswer, LineMap, SELECTOR};
 use crate::model::plan::LogStep;
 use crate::model::random::Random;
@@ -26,7 +25,7 @@ impl Runner<'_> {
             LogStep::PushEverywhere => self.change_lines(|runner, lines| {
                 let batch = runner.push(at, 0);
                 for broker in &runner.fleet.brokers {
-                    wait("a push is stored", PATIENCE_S, || batch.push(&broker.http) == 204);
+                    wait("a push is stored", || batch.push(&broker.http) == 204);
                 }
                 lines.0.extend(batch.0);
             }),
@@ -70,7 +69,7 @@ impl Runner<'_> {
 
     /// Waits until the broker has left, and starts an empty one in its place.
     pub(super) fn finish_drain(&mut self, at: usize) {
-        wait("the drained broker has left", PATIENCE_S, || self.fleet.has_left(at));
+        wait("the drained broker has left", || self.fleet.has_left(at));
         self.requests[at].clear();
 
         // A service manager may start it again. What it acknowledges then must not be lost either.
@@ -90,12 +89,12 @@ impl Runner<'_> {
         let ReaderView { lines, line_times_ms, addresses, .. } = self.view.lock().unwrap().clone();
         let expired_ms = line_times_ms.start - 500 * DAY_MS..line_times_ms.start - 2 * HOUR_MS;
         for address in &addresses {
-            wait(&format!("{address} answers for all lines"), PATIENCE_S, || {
+            wait(&format!("{address} answers for all lines"), || {
                 let answer =
                     LineAnswer::ask(address, &line_times_ms).filter(|it| it.warnings.is_empty());
                 answer.inspect(|answer| lines.compare(answer, &line_times_ms, address)).is_some()
             });
-            wait(&format!("old lines expire at {address}"), PATIENCE_S, || {
+            wait(&format!("old lines expire at {address}"), || {
                 LineAnswer::ask(address, &expired_ms).is_some_and(|answer| answer.texts.is_empty())
             });
         }
@@ -134,7 +133,7 @@ impl Runner<'_> {
         }
 
         self.fleet.begin_drain(at);
-        wait("the drain stops or ends", PATIENCE_S, || {
+        wait("the drain stops or ends", || {
             self.fleet.has_left(at) || self.fleet.findings(at).contains("logs cannot be read")
         });
         self.delete(self.fleet.next(at), kind);
@@ -152,7 +151,7 @@ impl Runner<'_> {
 
     fn push(&mut self, at: usize, age_ms: i64) -> LineMap {
         let batch = self.new_lines(age_ms);
-        wait("a push is stored", PATIENCE_S, || batch.push(&self.fleet.brokers[at].http) == 204);
+        wait("a push is stored", || batch.push(&self.fleet.brokers[at].http) == 204);
         batch
     }
 

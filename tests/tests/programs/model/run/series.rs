@@ -2,7 +2,6 @@
 
 use super::Runner;
 use crate::model::clock::HOUR_MS;
-use crate::model::fleet::PATIENCE_S;
 use crate::model::samples::{BatchShape, SampleMap};
 use std::sync::Arc;
 use strobe_tests::wait;
@@ -33,7 +32,7 @@ impl Runner<'_> {
             .command(other, &["series", "delete", &format!("{{instance='{instance}'}}"), "--yes"]);
 
         self.change_lines(|runner, _| {
-            wait("the broker has joined", PATIENCE_S, || {
+            wait("the broker has joined", || {
                 let Err(why) = runner.fleet.try_join(at, other) else { return true };
                 println!("{why}");
                 drop(runner.fleet.try_command(other, &["series", "clean"]));
