@@ -4,7 +4,6 @@
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
-use std::time::Duration;
 
 use strobe_test_support::WAIT_LIMIT;
 use strobe_viz::backend::BrokerBackend;

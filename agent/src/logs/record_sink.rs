@@ -3,14 +3,12 @@
 use super::context::LogContext;
 use super::counters::LogCounters;
 use super::queue::LogQueue;
-use crate::clock;
-use mio::{Events, Poll, Token, Waker};
+use mio::{Poll, Token, Waker};
 use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 use std::thread::JoinHandle;
-use std::time::Duration;
 use strobe_wire::logs::{EntryKey, EntryMarks, LogBatch, LogLevel, LogSourceId, PositionSet};
 
 #[derive(Debug, Default)]
@@ -139,13 +137,8 @@ impl Drop for RunningInput {
 }
 
 #[track_caller]
-pub(super) fn wait_until(mut is_done: impl FnMut() -> bool) {
-    let deadline_ns = clock::monotonic_ns() + 60_000_000_000;
-    let mut poll = Poll::new().unwrap();
-    while !is_done() {
-        assert!(clock::monotonic_ns() < deadline_ns, "timed out");
-        let _ = poll.poll(&mut Events::with_capacity(1), Some(Duration::from_millis(10)));
-    }
+pub(super) fn wait_until(is_done: impl FnMut() -> bool) {
+    strobe_test_support::wait("the condition holds", is_done);
 }
 
 /// Runs a program, and returns what it prints.

@@ -3,46 +3,33 @@
 #![expect(clippy::unwrap_used, reason = "a broken test may panic; its helpers are no tests")]
 
 use crate::broker::{Broker, config_with, fresh_dir};
-use std::fs;
 use std::io::Write;
-use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 use strobe_agent::run::Agent;
 
-/// An agent, and on request 100 busy processes, in a process namespace and a control group of their own.
+/// An agent, and on request 100 busy processes, on one CPU and in a process namespace of their own.
 struct CrowdedHost {
-    group: PathBuf,
     shell: Child,
 }
 
 impl CrowdedHost {
     fn start(agent_arguments: &[String]) -> Self {
-        // Half a core leaves the other tests room, and is a load of 400 on two.
-        let name = format!("strobe-overload-{}", std::process::id());
-        let (hierarchy, file, quota) = match fs::exists("/sys/fs/cgroup/cpu").unwrap() {
-            true => ("/sys/fs/cgroup/cpu", "cpu.cfs_quota_us", "50000"),
-            false => {
-                fs::write("/sys/fs/cgroup/cgroup.subtree_control", "+cpu").unwrap();
-                ("/sys/fs/cgroup", "cpu.max", "50000 100000")
-            }
-        };
-        let group = PathBuf::from(hierarchy).join(name);
-        fs::create_dir(&group).unwrap();
-        fs::write(group.join(file), quota).unwrap();
+        // With one CPU, the load is the same on every machine.
+        let cpu = nix::sched::sched_getcpu().unwrap().to_string();
 
         // The shell is the namespace's first process, so all end when it does.
-        let script = r#"echo 0 >"$0/cgroup.procs"; "$@" &
+        let script = r#""$@" &
             read -r line && for i in $(seq 100); do yes >/dev/null & done; read -r line"#;
-        let shell = Command::new("unshare")
-            .args(["--pid", "--kill-child", "--mount-proc", "sh", "-c", script])
-            .arg(&group)
+        let shell = Command::new("taskset")
+            .args(["--cpu-list", &cpu])
+            .args(["unshare", "--pid", "--kill-child", "--mount-proc", "sh", "-c", script, "sh"])
             .arg(env!("CARGO_BIN_EXE_strobe-agent"))
             .args(agent_arguments)
             .stdin(Stdio::piped())
             .spawn()
             .unwrap();
-        Self { group, shell }
+        Self { shell }
     }
 
     fn overload(&mut self) {
@@ -54,7 +41,6 @@ impl Drop for CrowdedHost {
     fn drop(&mut self) {
         // This closes the shell's input first.
         self.shell.wait().unwrap();
-        fs::remove_dir(&self.group).unwrap();
     }
 }
 
@@ -80,7 +66,7 @@ fn an_overloaded_host_misses_no_tick_and_names_the_cause() {
     let ticks = &broker.ticks_ns[ticks_before..ticks_before + 40];
     let intervals = (ticks[39] - ticks[0] + 250_000_000) / 500_000_000;
 
-    // One tick may be lost to what runs beside this test.
+    // One tick may be lost to what else runs on this machine.
     assert!(intervals <= 40, "40 ticks took {intervals} intervals");
     assert!(18 <= process_rows(&broker) - rows_before, "{:?}", broker.stored);
     broker.serve(|broker| broker.process_names.contains("yes"));

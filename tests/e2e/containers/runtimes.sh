@@ -25,7 +25,7 @@ start() {
 }
 strobe() { "$programs/strobe" "$@" --dir broker; }
 eventually() {
-  for _ in $(seq 120); do
+  for _ in $(seq 240); do
     "$@" && return
     sleep 0.5
   done

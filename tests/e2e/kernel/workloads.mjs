@@ -18,7 +18,8 @@ const SHARED_CPU = /^Cpus_allowed_list:.*?(\d+)$/m.exec(read("/proc/self/status"
 const BURN_MS = 2000;
 
 for (const parent of PARENTS) mkdirSync(parent, { recursive: true });
-if (IS_V2) for (const dir of ["/sys/fs/cgroup", PARENTS[0]]) writeFileSync(`${dir}/cgroup.subtree_control`, "+cpu +io");
+// The root group belongs to the machine. scripts/test-needs checks that it enables these controllers.
+if (IS_V2) writeFileSync(`${PARENTS[0]}/cgroup.subtree_control`, "+cpu +io");
 // On a busy machine, the other tests would otherwise be the true culprit.
 setWeight(PARENTS[0], 40);
 

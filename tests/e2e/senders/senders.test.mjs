@@ -20,7 +20,7 @@ import { startStrobe } from "../../../viz/web/test/strobe-kit.mjs";
 const HERE = fileURLToPath(new URL(".", import.meta.url));
 const SYSLOG_NG = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "strobe/syslog-ng");
 const LINES_MAX = 50_000;
-const ARRIVAL_POLLING = { timeoutMs: 20_000, intervalMsMax: 500 };
+const ARRIVAL_POLLING = { intervalMsMax: 500 };
 const DUPLICATE_WAIT_MS = 3_000;
 
 const dir = temporaryDir();

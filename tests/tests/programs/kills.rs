@@ -1,16 +1,18 @@
 //! A broker that is killed again and again in the midst of writing has all that it acknowledged.
 //!
-//! `STROBE_ROUNDS=1000 cargo test --release -p strobe-tests --test programs kills:: -- --nocapture` is the long run.
+//! `STROBE_ROUNDS` sets the number of kills.
 
 use std::time::Duration;
+use strobe_test_support::few_or_all;
 use strobe_tests::ledger::LedgerWriter;
 use strobe_tests::{Folder, Process, free_address, http_get, pause, wait};
 use strobe_wire::random::SeededRandom;
 
-/// Once two million samples survived 67 kills; a thousand are asked for before a release.
+/// `make release-check` kills it a thousand times.
 #[test]
 fn what_was_acknowledged_survives_every_kill() {
-    let rounds = std::env::var("STROBE_ROUNDS").map_or(3, |text| text.parse().expect("a number"));
+    let rounds = std::env::var("STROBE_ROUNDS")
+        .map_or(few_or_all(3, 1000), |text| text.parse().expect("a number"));
     let folder = Folder::new("kills");
     let address = free_address();
     let mut writer = LedgerWriter::new("kills", 20);

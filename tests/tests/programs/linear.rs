@@ -5,7 +5,7 @@
 use crate::support::{Cluster, now};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 use strobe_broker::control;
 use strobe_sim::linearizability::{OperationKind, RegisterOperation, check};
 use strobe_tests::pause;

@@ -1,6 +1,5 @@
 //! A broker that is away for longer than an agent's ring lasts, with real processes.
 
-use std::time::Duration;
 use strobe_broker::control;
 use strobe_store::{OpenedStore, StoreConfig};
 use strobe_tests::{Folder, Process, free_address, pause, run, wait};

@@ -3,7 +3,6 @@
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
-use std::time::Duration;
 use strobe_broker::control;
 use strobe_tests::{Folder, Process, free_address, http_get, http_post, run, wait};
 use strobe_wire::message::ApiRequest;

@@ -1,6 +1,6 @@
 //! A cluster and its agents go from one version to the next, one process after the other, and nobody notices.
 
-use crate::support::{Agents, Cluster, PREVIOUS};
+use crate::support::{Agents, Cluster, Version};
 use strobe_tests::{Folder, Process, fake_procfs, pause, run, wait};
 
 /// Agents that are processes, each a host of its own.
@@ -10,30 +10,30 @@ struct Hosts {
 }
 
 impl Hosts {
-    fn start(cluster: &Cluster, count: usize) -> Self {
+    fn start(version: &Version, cluster: &Cluster, count: usize) -> Self {
         let mut hosts = Self { folder: Folder::new("upgrade-hosts"), processes: Vec::new() };
         for number in 0..count {
             let (ok, token, why) = run("strobe", &["token", "create", "--dir", &cluster.dir(0)]);
             assert!(ok, "{why}");
             fake_procfs(&hosts.folder.path().join(format!("{number}/proc")));
-            let process = hosts.life(number, &[PREVIOUS], (cluster.address(number % 3), &token));
+            let process = hosts.life(number, version, (cluster.address(number % 3), &token));
             hosts.processes.push(process);
         }
         hosts
     }
 
-    fn life(&self, number: usize, env: &[(&str, &str)], at: (&str, &str)) -> Process {
+    fn life(&self, number: usize, version: &Version, at: (&str, &str)) -> Process {
         let own = self.folder.path().join(number.to_string());
         let of = |what: &str| own.join(what).display().to_string();
         let (dir, proc, name) = (of("state"), of("proc"), format!("real{number}"));
         let args = ["--dir", &dir, "--procfs", &proc, "--instance", &name, "--broker", at.0];
-        Process::start_with("strobe-agent", env, &[&args[..], &["--token", at.1.trim()]].concat())
+        Process::spawn(version.command("strobe-agent").args(args).args(["--token", at.1.trim()]))
     }
 
     fn upgrade(&mut self, number: usize, broker: &str) {
         assert!(self.processes[number].terminate(), "SIGTERM ends it well");
         // It is enrolled: no token is wanted any more.
-        self.processes[number] = self.life(number, &[], (broker, ""));
+        self.processes[number] = self.life(number, &Version::Current, (broker, ""));
     }
 }
 
@@ -62,19 +62,39 @@ fn assert_all_answer(cluster: &Cluster, when: &str) {
     }
 }
 
+/// No old program runs here, so this shows only that this build can speak the old protocols, and leave them.
 #[test]
-fn a_cluster_is_upgraded_under_load() {
-    let mut cluster = Cluster::start_previous("upgrade", 3);
+fn a_cluster_that_speaks_the_old_protocols_is_upgraded_under_load() {
+    upgrade_under_load(&Version::OldProtocols);
+}
+
+/// `scripts/release-check upgrade` builds the last release, and runs this.
+#[test]
+fn the_last_release_is_upgraded_under_load() {
+    let directory = std::env::var_os("STROBE_RELEASED_PROGRAMS");
+    let directory = directory.expect("run this with `make release-check ARGS=upgrade`");
+    upgrade_under_load(&Version::Release(directory.into()));
+}
+
+fn upgrade_under_load(old: &Version) {
+    // The old protocols have neither alerting nor a fleet configuration. A real release has both.
+    let has_old_protocols = matches!(old, Version::OldProtocols);
+
+    let mut cluster = Cluster::start_as(old, "upgrade", 3);
     let agents = Agents::start(&cluster, HOSTS);
-    let mut hosts = Hosts::start(&cluster, REAL);
+    let mut hosts = Hosts::start(old, &cluster, REAL);
     agents.wait_until_all_are_heard();
     assert_all_answer(&cluster, "of the version before");
-    // It is the version before that they speak: none of this version's messages is said.
-    assert_eq!(configured(&cluster, 0), Vec::<String>::new());
+    if has_old_protocols {
+        assert_eq!(configured(&cluster, 0), Vec::<String>::new());
+    }
+
     let mut gaps = Vec::new();
     for at in 0..3 {
         // An older broker would stop at the first command about alerting, so none may have been agreed.
-        assert_eq!(cluster.metric(0, "strobe_broker_alerting_epoch"), Some(0));
+        if has_old_protocols {
+            assert_eq!(cluster.metric(0, "strobe_broker_alerting_epoch"), Some(0));
+        }
         let watch = agents.watch(std::time::Duration::from_secs(8));
         cluster.keep_logs();
         cluster.upgrade(at);
@@ -90,8 +110,12 @@ fn a_cluster_is_upgraded_under_load() {
     wait("alerting begins", || {
         (0..3).any(|at| cluster.metric(at, "strobe_broker_alerting_active") == Some(1))
     });
+
     // Brokers and the agents in this process are of this version now, the others not yet.
-    let newer: Vec<String> = (0..HOSTS).map(|number| format!("host{number}")).collect();
+    let mut newer: Vec<String> = (0..HOSTS).map(|number| format!("host{number}")).collect();
+    if !has_old_protocols {
+        newer.extend((0..REAL).map(|number| format!("real{number}")));
+    }
     wait("agents of this version say what they run", || configured(&cluster, 0) == newer);
     for number in 0..REAL {
         hosts.upgrade(number, cluster.address((number + 1) % 3));
@@ -99,9 +123,17 @@ fn a_cluster_is_upgraded_under_load() {
     }
     wait("all agents say what they run", || configured(&cluster, 1).len() == HOSTS + REAL);
     agents.wait_until_all_are_heard();
+
     let acknowledged = agents.stop();
     hosts.processes.iter_mut().for_each(|process| assert!(process.terminate()));
     cluster.stop();
+    assert_no_holes(&cluster);
+    let (all, twice) = cluster.assert_stored(&acknowledged);
+    println!("{all} frames were acknowledged and none is lost; {twice} are in two brokers' logs");
+}
+
+/// Every host has a row for each second, in the stores of the stopped brokers.
+fn assert_no_holes(cluster: &Cluster) {
     let seen = cluster.all_moments("node_load1");
     assert_eq!(seen.len(), HOSTS + REAL);
     for (host, times) in &seen {
@@ -114,8 +146,6 @@ fn a_cluster_is_upgraded_under_load() {
             steps.iter().rev().skip(away).filter(|step| 2_500 < **step).collect();
         assert!(holes.is_empty(), "{host} has holes of {holes:?} ms in {} rows", times.len());
     }
-    let (all, twice) = cluster.assert_stored(&acknowledged);
-    println!("{all} frames were acknowledged and none is lost; {twice} are in two brokers' logs");
 }
 
 /// Agents of this version from the beginning.

@@ -50,7 +50,7 @@ impl TestViz {
     fn until(&mut self, holds: impl Fn(&Self) -> bool) {
         let began = clock();
         while !holds(self) {
-            assert!(began.elapsed().as_secs() < 60, "waited in vain");
+            assert!(began.elapsed() < strobe_test_support::WAIT_LIMIT, "waited in vain");
             match self.end.call() {
                 None => std::thread::park_timeout(Duration::from_millis(2)),
                 Some(call) if call.request.path != GRANT_PATH => self.held.push(call),

@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
+import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 import { chromium } from "playwright-core";
 import { LOCAL_BUNDLE_FLAGS, serveLocalBundle } from "./local-bundle.mjs";
@@ -39,6 +40,13 @@ const FLAGS = [
   "--disable-sync",
   `--disable-features=${DISABLED_FEATURES}`,
 ];
+const FULL_BROWSERS = ["chromium", "chromium-browser", "google-chrome"];
+
+/** Returns where a program may be: on the PATH, or among the tools that `make test` has fetched. */
+function candidatesFor(name) {
+  const fetched = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "strobe/bin");
+  return [fetched, ...process.env.PATH.split(":")].map((directory) => join(directory, name));
+}
 
 /**
  * `authority` is the file of a certificate authority that this browser is to trust. `full` asks for the browser that
@@ -47,10 +55,7 @@ const FLAGS = [
 export async function launch({ authority, full = Boolean(authority) } = {}) {
   const executablePath = [
     process.env.CHROMIUM,
-    !full && "/usr/bin/chromium-headless-shell",
-    "/usr/bin/chromium",
-    "/usr/bin/chromium-browser",
-    "/usr/bin/google-chrome",
+    ...[...(full ? [] : ["chromium-headless-shell"]), ...FULL_BROWSERS].flatMap(candidatesFor),
   ].find((path) => path && existsSync(path));
   if (!executablePath) throw new Error("Chromium is not installed: install it, or name it in CHROMIUM.");
   const dir = temporaryDir();

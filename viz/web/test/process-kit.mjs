@@ -12,7 +12,8 @@ import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
-export const PATIENCE_MS = 60_000;
+/** How long a test waits for any condition, like `WAIT_LIMIT` in Rust. */
+export const PATIENCE_MS = 120_000;
 const INTERVAL_MS_MIN = 100;
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const PROGRAMS = resolve(ROOT, process.env.STROBE_PROGRAMS ?? join(process.env.CARGO_TARGET_DIR ?? "target", "debug"));

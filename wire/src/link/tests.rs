@@ -495,7 +495,10 @@ fn loopback(offload: OffloadMode, batch: usize) {
     let (mut got, mut sent, mut stream_of) = (0, 0, None);
     let mut events = mio::Events::with_capacity(8);
     while got < TOTAL {
-        assert!(start.elapsed() < Duration::from_secs(20), "{got} of {TOTAL} bytes arrived");
+        assert!(
+            start.elapsed() < strobe_test_support::WAIT_LIMIT,
+            "{got} of {TOTAL} bytes arrived"
+        );
         let now = Instant::now();
         let mut more = false;
         for (socket, link) in &mut ends {

@@ -5,7 +5,6 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::Duration;
 use strobe_test_support::{Process, WAIT_LIMIT, free_port, wait};
 
 #[derive(Debug)]

@@ -7,7 +7,7 @@ use serde_json::Value;
 use std::io::{self, Read, Write};
 use std::net::TcpStream;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 use strobe_store::RemoteSeries;
 use strobe_tests::escape;
 use strobe_tests::poll_until;

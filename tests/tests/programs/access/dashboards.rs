@@ -1,7 +1,7 @@
 //! What the HTTP server enforces itself: the rights of open streams, and whom it and its broker believe.
 
 use crate::access::client::{ClientStream, HttpClient, repeat};
-use crate::access::support::{StrobeSetup, TestStrobe, now_ms};
+use crate::access::support::{StrobeSetup, TestStrobe};
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 
 /// A WebSocket that watches nothing, so that all its frames are short.

@@ -5,7 +5,6 @@ pub(crate) use crate::access::client::{now_ms, until_available};
 use serde_json::Value;
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 pub(crate) use strobe_tests::reserve_address;
 use strobe_tests::{Folder, Process, binary, run, wait};
 use strobe_wire::message::ApiRequest;

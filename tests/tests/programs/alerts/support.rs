@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use std::io::{self, Read, Write};
 use std::net::TcpStream;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 use strobe_store::RemoteSeries;
 pub(crate) use strobe_tests::reserve_address;
 use strobe_tests::{Folder, Process, poll_until, run, wait};

@@ -5,7 +5,7 @@ mod soundness;
 
 use crate::model::lines::LineMap;
 use crate::support::redis::now_ms;
-use crate::support::{Agents, Cluster};
+use crate::support::{Agents, Cluster, Version};
 use nix::sys::signal::Signal;
 use site::{Acknowledged, CopySite};
 use std::collections::BTreeMap;
@@ -292,8 +292,10 @@ fn a_copy_that_has_lost_a_file_does_not_pass_for_complete() {
 
 #[test]
 fn an_older_cluster_gets_copies_once_all_brokers_are_upgraded() {
-    let mut site =
-        CopySite { cluster: Cluster::start_previous("copies-upgrade", 3), http: Vec::new() };
+    let mut site = CopySite {
+        cluster: Cluster::start_as(&Version::OldProtocols, "copies-upgrade", 3),
+        http: Vec::new(),
+    };
     site.cluster.upgrade(0);
     site.await_text(0, "cluster copies 2", "runs an older version");
 

@@ -4,6 +4,7 @@ use crate::model::lines::{LineAnswer, LineMap};
 use crate::support::redis::now_ms;
 use crate::support::{Broker, Cluster};
 use serde_json::Value;
+use std::path::Path;
 use strobe_tests::ledger::LedgerWriter;
 use strobe_tests::{reserve_address, run, wait};
 
@@ -22,6 +23,11 @@ pub(crate) struct Acknowledged {
 impl CopySite {
     /// Each broker gets its own settings, separated by spaces.
     pub(crate) fn start(name: &str, args: [&str; 3]) -> Self {
+        Self::start_logged(name, args, None)
+    }
+
+    /// The same, with the logs of all brokers in one file.
+    pub(crate) fn start_logged(name: &str, args: [&str; 3], log: Option<&Path>) -> Self {
         let http: Vec<_> = (0..3).map(|_| reserve_address()).collect();
         let start = |at: usize| {
             let settings = format!(" {}", args[at]).replace(' ', " --set broker.");
@@ -32,6 +38,7 @@ impl CopySite {
                 reserve_address(),
                 &program,
             );
+            broker.log = log.map(Path::to_owned);
             broker.begin();
             broker
         };

@@ -43,54 +43,91 @@ fn increases(address: &str) -> Vec<f64> {
     strobe_tests::query(address, "jobs_total[10m]").iter().map(increase).collect()
 }
 
-/// 1,000,060 were sent, and `increase` gave 2,000,226.
+/// What happened to the total of each service when a point was resent after a broker's death.
+struct ResentDelta {
+    increases: Vec<f64>,
+    /// The brokers have logged that a point may count twice.
+    has_warned: bool,
+}
+
+/// Sends 1,000,070 to each service. The point of 60 is sent again after one of the three owners has died.
+fn resend_after_a_death(settings: &str, before_death: fn(&CopySite)) -> ResentDelta {
+    let folder = Folder::new("deltas-log");
+    let log = folder.path().join("brokers.log");
+    let mut site = CopySite::start_logged("deltas", [settings; 3], Some(&log));
+    let start_ms = now_ms() - 20_000;
+    send_deltas(&site.http[1], [start_ms, start_ms + 5_000], 1_000_000);
+    send_deltas(&site.http[1], [start_ms + 5_000, start_ms + 10_000], 60);
+
+    before_death(&site);
+    site.cluster.kill(0);
+    send_deltas(&site.http[1], [start_ms + 5_000, start_ms + 10_000], 60);
+    let later_ms = now_ms();
+    send_deltas(&site.http[1], [start_ms + 10_000, later_ms], 7);
+    site.cluster.restart(0);
+    site.cluster.wait_until_balanced();
+    send_deltas(&site.http[1], [later_ms, now_ms()], 3);
+
+    pause(100);
+    wait("the warnings end", || site.cluster.query(1, "jobs_total").1.is_empty());
+    let logged = std::fs::read_to_string(log).unwrap();
+    println!("{logged}");
+    ResentDelta {
+        increases: increases(&site.http[1]),
+        has_warned: logged.contains("may count twice"),
+    }
+}
+
 #[test]
-fn a_delta_that_is_resent_after_its_owner_died_counts_once() {
-    for (settings, extra_max) in [("durability=wal+peer", 0.0), ("copies=1", 60.0)] {
-        let mut site = CopySite::start("deltas", [settings; 3]);
-        site.cluster.wait_until_balanced();
-        let start_ms = now_ms() - 20_000;
-        send_deltas(&site.http[1], [start_ms, start_ms + 5_000], 1_000_000);
-        send_deltas(&site.http[1], [start_ms + 5_000, start_ms + 10_000], 60);
+fn a_delta_that_is_resent_after_its_owner_died_counts_once_if_its_copy_has_it() {
+    // With `wal+peer`, whatever is acknowledged is in the copy.
+    let found = resend_after_a_death("durability=wal+peer", |_| {});
+    assert_eq!(found.increases, [SENT; 9], "wal+peer");
 
-        site.cluster.kill(0);
-        send_deltas(&site.http[1], [start_ms + 5_000, start_ms + 10_000], 60);
-        let later_ms = now_ms();
-        send_deltas(&site.http[1], [start_ms + 10_000, later_ms], 7);
-        site.cluster.restart(0);
-        site.cluster.wait_until_balanced();
-        send_deltas(&site.http[1], [later_ms, now_ms()], 3);
+    // By default, a copy is about a second behind.
+    let found = resend_after_a_death(DEFAULT_DURABILITY, |site| {
+        pause(2_000);
+        site.await_copies(1, 3);
+    });
+    assert_eq!(found.increases, [SENT; 9], "the default durability");
+}
 
-        pause(100);
-        wait("the warnings end", || site.cluster.query(1, "jobs_total").1.is_empty());
-        let found = increases(&site.http[1]);
-        let is_right = |total: &f64| (1_000_070.0..=1_000_070.0 + extra_max).contains(total);
-        assert!(found.len() == 9 && found.iter().all(is_right), "{settings}: {found:?}");
+/// Only the dead broker knows that it has added the point. Dropping it instead might lose it.
+#[test]
+fn a_resent_delta_that_is_in_no_copy_counts_twice_only_with_a_warning() {
+    for settings in [DEFAULT_DURABILITY, "copies=1"] {
+        let found = resend_after_a_death(settings, |_| {});
+        let allowed: &[f64] = if found.has_warned { &[SENT, SENT + 60.0] } else { &[SENT] };
+        assert_eq!(found.increases.len(), 9, "{settings}");
+        assert!(
+            found.increases.iter().all(|total| allowed.contains(total)),
+            "{settings}: {:?}",
+            found.increases
+        );
     }
 }
 
 /// A broker that had just started began totals of its own, and each step back to the owner's counted as an increase.
 #[test]
 fn deltas_count_once_through_quick_restarts() {
-    let mut site = CopySite::start("restarted-deltas", ["copies=1"; 3]);
-    site.cluster.wait_until_balanced();
-    let mut end_ms = now_ms();
-    let mut send = |address: &str, value| {
-        pause(20);
-        let start_ms = std::mem::replace(&mut end_ms, now_ms());
-        send_deltas(address, [start_ms, end_ms], value);
-    };
-    send(&site.http[0], 1_000_000);
-    for at in 0..3 {
-        site.cluster.kill(at);
-        site.cluster.restart(at);
-        (0..3).for_each(|next| send(&site.http[(at + next) % 3], 1));
-    }
+    for settings in [DEFAULT_DURABILITY, "copies=1"] {
+        let mut site = CopySite::start("restarted-deltas", [settings; 3]);
+        let mut end_ms = now_ms();
+        let mut send = |address: &str, value| {
+            pause(20);
+            let start_ms = std::mem::replace(&mut end_ms, now_ms());
+            send_deltas(address, [start_ms, end_ms], value);
+        };
+        send(&site.http[0], 1_000_000);
+        for at in 0..3 {
+            site.cluster.kill(at);
+            site.cluster.restart(at);
+            (0..3).for_each(|next| send(&site.http[(at + next) % 3], 1));
+        }
 
-    wait("the warnings end", || site.cluster.query(1, "jobs_total").1.is_empty());
-    let found = increases(&site.http[1]);
-    let is_right = |total: &f64| (1_000_009.0..=1_000_012.0).contains(total);
-    assert!(found.len() == 9 && found.iter().all(is_right), "{found:?}");
+        wait("the warnings end", || site.cluster.query(1, "jobs_total").1.is_empty());
+        assert_eq!(increases(&site.http[1]), [1_000_009.0; 9], "{settings}");
+    }
 }
 
 /// It knew the members, but not yet who owns what, and began totals of the others' series.
@@ -189,3 +226,8 @@ fn a_second_value_for_a_time_is_counted_and_can_be_asked_for() {
     stream.read_to_string(&mut answer).unwrap();
     assert!(answer.contains(r#""count":1"#) && answer.contains("is 2, not 5"), "{answer}");
 }
+
+/// What [`resend_after_a_death`] sends to each service.
+const SENT: f64 = 1_000_070.0;
+/// A new cluster also has two copies by default.
+const DEFAULT_DURABILITY: &str = "durability=wal";

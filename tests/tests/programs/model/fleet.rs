@@ -5,7 +5,6 @@ use crate::model::clock::{DAY_MS, SteppedClock};
 use crate::model::plan::Setup;
 use crate::support::redis::Server;
 use std::process::Command;
-use std::time::Duration;
 use strobe_broker::control;
 use strobe_tests::ledger::post_remote_write;
 use strobe_tests::{Folder, Process, http_get, pause, reserve_address, wait};

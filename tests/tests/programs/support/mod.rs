@@ -4,12 +4,15 @@ mod agents;
 pub(crate) mod judge;
 pub(crate) mod network;
 pub(crate) mod redis;
+mod version;
 
 pub(crate) use agents::Agents;
+pub(crate) use version::{PREVIOUS, Version};
 
 use nix::sys::signal::Signal;
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::fs::File;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use strobe_broker::control;
 use strobe_tests::namespace::Machine;
@@ -28,8 +31,9 @@ pub(crate) struct Broker {
     /// Where it runs, if not where the test does.
     machine: Option<Machine>,
     program: Vec<String>,
-    /// It speaks as the version before.
-    pub(crate) previous: bool,
+    pub(crate) version: Version,
+    /// The file that gets its log. Without one, the log is part of the test's output.
+    pub(crate) log: Option<PathBuf>,
     process: Option<Process>,
 }
 
@@ -71,7 +75,17 @@ impl Broker {
         let program = program.iter().map(|part| (*part).to_owned()).collect();
         let (folder, address) = (Folder::new(name), listen.clone());
         let (relay, machine, process) = (None, None, None);
-        Self { folder, address, listen, relay, machine, program, previous: false, process }
+        Self {
+            folder,
+            address,
+            listen,
+            relay,
+            machine,
+            program,
+            version: Version::Current,
+            log: None,
+            process,
+        }
     }
 
     pub(crate) fn dir(&self) -> String {
@@ -82,8 +96,12 @@ impl Broker {
         let mut args: Vec<&str> = self.program.iter().map(String::as_str).collect();
         let program = args.remove(0);
         args.extend(["--dir", self.folder.text(), "--broker-listen", &self.listen]);
-        let env: &[(&str, &str)] = if self.previous { &[PREVIOUS] } else { &[] };
-        let start = || Process::start_with(program, env, &args);
+        let mut command = self.version.command(program);
+        if let Some(path) = &self.log {
+            command.stderr(File::options().create(true).append(true).open(path).expect("a log"));
+        }
+
+        let mut start = || Process::spawn(command.args(&args));
         let mut process = match &self.machine {
             Some(machine) => machine.run(start),
             None => start(),
@@ -144,12 +162,12 @@ impl Cluster {
         Self::made_of((1..=count).map(start).collect())
     }
 
-    /// The same, of the version before.
-    pub(crate) fn start_previous(name: &str, count: usize) -> Self {
+    /// The same, of another version.
+    pub(crate) fn start_as(version: &Version, name: &str, count: usize) -> Self {
         let start = |at: usize| {
             let (name, program) = (format!("{name}-{at}"), ["strobe-broker"]);
             let mut broker = Broker::before_its_start(&name, free_address(), &program);
-            broker.previous = true;
+            broker.version = version.clone();
             broker.begin();
             broker
         };
@@ -160,7 +178,7 @@ impl Cluster {
     pub(crate) fn upgrade(&mut self, at: usize) {
         let broker = &mut self.brokers[at];
         assert!(broker.process.take().expect("it runs").terminate(), "SIGTERM ends it well");
-        broker.previous = false;
+        broker.version = Version::Current;
         broker.begin();
     }
 
@@ -413,9 +431,6 @@ impl Cluster {
         }
     }
 }
-
-/// What makes a program that was built for tests speak as the version before.
-pub(crate) const PREVIOUS: (&str, &str) = ("STROBE_TEST_PREVIOUS", "1");
 
 #[expect(clippy::disallowed_methods, reason = "real processes need real time to pass")]
 pub(crate) fn now() -> Instant {

@@ -2,7 +2,7 @@
 
 use super::teams::{self, MARKER, SHOP};
 use crate::access::client::{ClientStream, HttpClient};
-use crate::access::support::{StrobeSetup, TestStrobe, now_ms, until_available};
+use crate::access::support::{StrobeSetup, TestStrobe, until_available};
 use serde_json::{Value, json};
 use strobe_tests::wait;
 use tungstenite::{ClientRequestBuilder, Message, WebSocket};

@@ -8,7 +8,7 @@ use crate::access::support::{StrobeSetup, TestStrobe};
 use crate::logs::harness::{
     HOUR_NS, Server, entries_of, lines_of, program_path, range_query, wall_ns,
 };
-use crate::support::{Broker, Cluster};
+use crate::support::{Broker, Cluster, Version};
 use serde_json::json;
 use std::path::Path;
 use std::process::Command;
@@ -125,7 +125,9 @@ fn a_cluster_needs_all_members_upgraded_and_no_quorum_to_redact() {
         let program = ["strobe", "up", "--no-agent", "--listen", &addresses[at]];
         let name = format!("pipelines-cluster-{at}");
         let mut broker = Broker::before_its_start(&name, reserve_address(), &program);
-        broker.previous = at == 1;
+        if at == 1 {
+            broker.version = Version::OldProtocols;
+        }
         broker.begin();
         broker
     };
