@@ -1,6 +1,6 @@
 # Two commands: `make run` and `make test`. Both do all their own set-up.
 # And `make cluster`: three brokers with Redis and Sentinels on this machine.
-.PHONY: run cluster test drills test-hardware test-kubernetes test-cross web api lint check compat release-check tune perf bench package agent-small install-c soak soak-week setup-run setup-cluster setup-test setup-kubernetes setup-lint setup-bench setup-perf setup-package clean
+.PHONY: run cluster test test-all test-rest drills test-hardware test-kubernetes test-cross web api lint check compat release-check tune perf bench package agent-small install-c soak soak-week check-run setup-run setup-cluster setup-test setup-kubernetes setup-lint setup-bench setup-perf setup-package clean
 
 # One unit for each crate takes the least CPU time, but leaves further cores idle while the broker compiles.
 run cluster: export CARGO_PROFILE_QUICK_CODEGEN_UNITS ?= $(shell [ "$$(nproc)" -le 2 ] && echo 1 || echo 16)
@@ -16,24 +16,34 @@ cluster: setup-cluster web
 	cargo build --profile quick --package strobe --package strobe-agent --package strobe-broker --package strobe-viz
 	exec scripts/cluster $(ARGS)
 
-# ARGS selects tests: see `scripts/test --help`.
-test: setup-test web
-	scripts/test $(ARGS)
+# A whole check that passes is recorded: see scripts/passes.
+RECORDED = $(if $(ARGS),,scripts/passes run $@)
+
+# The main paths. It needs no root, and installs nothing. ARGS selects tests: see `scripts/test --help`.
+test: check-run web
+	scripts/fetch-test-tools
+	$(RECORDED) scripts/test --suite main $(ARGS)
+
+# Every test, against about 50 other programs. It needs root and Debian, and fails if it has to skip anything.
+test-all: setup-test web
+	$(RECORDED) scripts/test --suite all $(ARGS)
+
+# What `make test-all` adds to `make test`.
+test-rest: setup-test web
+	$(RECORDED) scripts/test --suite rest $(ARGS)
 
 # Real failures, and what a receiver is sent for each. It needs root. ARGS selects drills: see tests/e2e/drills/run.
 drills: setup-test web
-	[ -n "$$STROBE_PROGRAMS" ] || cargo build --bin strobe --bin strobe-agent
 	tests/e2e/drills/run $(ARGS)
 
 # The same for failing drives, arrays and sensors, on a real kernel under QEMU. It needs root. ARGS selects drills.
 test-hardware: web
 	scripts/setup hardware
-	[ -n "$$STROBE_PROGRAMS" ] || cargo build --bin strobe --bin strobe-agent --bin strobe-hardware
 	tests/e2e/hardware/run $(ARGS)
 
 # Discovery and the Helm chart on a real node. It needs root. ARGS selects files of tests/e2e/kubernetes.
 test-kubernetes: setup-kubernetes web
-	[ -n "$$STROBE_PROGRAMS" ] || cargo build --bin strobe --bin strobe-broker --bin strobe-viz --bin strobe-agent --bin strobe-kernel
+	scripts/test-build
 	scripts/test-kubernetes $(ARGS)
 
 # Other processors, under emulation. ARCHS selects them, and ARGS the parts: see scripts/test-cross.
@@ -42,12 +52,7 @@ test-cross: web
 	scripts/test-cross $(ARGS)
 
 lint: setup-lint web
-	cargo fmt --all --check
-	cargo deny check licenses bans sources
-	npm --prefix viz/web run lint
-	cargo clippy --workspace --all-targets -- -D warnings
-	scripts/test-cross check
-	RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --document-private-items
+	$(RECORDED) scripts/lint
 
 check: lint
 	scripts/test --test repository
@@ -55,8 +60,8 @@ check: lint
 # Puts the agent that is shipped among the other release builds.
 SHIPPED_AGENT = scripts/agent-build && cd "$${CARGO_TARGET_DIR:-target}" && install agent/strobe-agent release/
 
-# Before a release: all tests with every seed, the drills, the builds that users make, the public API, and the agents' sizes.
-# ARGS selects steps: see `scripts/release-check --help`.
+# Before a release: all tests with every seed, the drills, an upgrade, the builds that users make, the public API, and the agents' sizes.
+# It resumes after the steps that have passed. ARGS selects steps: see `scripts/release-check --help`.
 release-check: setup-test web
 	scripts/release-check $(ARGS)
 
@@ -132,6 +137,9 @@ install-c:
 
 setup-perf:
 	scripts/setup perf
+
+check-run:
+	scripts/setup --check run
 
 setup-run:
 	scripts/setup run

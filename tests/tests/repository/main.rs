@@ -3,6 +3,7 @@
 mod documents;
 mod features;
 mod golden;
+mod passes;
 mod ratchets;
 mod released_errors;
 mod released_names;
