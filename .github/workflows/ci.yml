@@ -16,6 +16,7 @@ concurrency:
 
 env:
   CARGO_INCREMENTAL: 0
+  STROBE_SKIP_NOTHING: 1
 
 jobs:
   # The database of advisories changes without a commit, so this is not part of `make lint`.

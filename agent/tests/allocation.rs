@@ -10,7 +10,6 @@ use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::time::Duration;
 use strobe_agent::clock::{boottime_ns, monotonic_ns, wall_ns};
 use strobe_agent::ring::FrameRing;
 use strobe_agent::sampler::{CATALOG, CollectorChoice, Sampler, SamplerConfig, TickTime};
@@ -89,7 +88,7 @@ fn mounts_and_caches_are_read_without_allocating() {
         let now =
             TickTime { wall_ns: wall_ns(), boottime_ns: boottime_ns() + second * 1_000_000_000 };
         let (before, changes) = (ALL_CALLS.load(Relaxed), sampler.changes());
-        sampler.settle(now, Duration::from_secs(10));
+        sampler.settle(now, strobe_test_support::WAIT_LIMIT);
         sampler.tick(now, |row| {
             rows += u64::from(wanted.contains(&row.schema.section.as_str()));
         });
@@ -130,7 +129,7 @@ fn groups_and_processes_are_read_without_allocating() {
         let at_ns = second * 1_000_000_000;
         let now = TickTime { wall_ns: wall_ns(), boottime_ns: boottime_ns() + at_ns };
         let (before, changes) = (ALL_CALLS.load(Relaxed), sampler.changes());
-        sampler.settle(now, Duration::from_secs(10));
+        sampler.settle(now, strobe_test_support::WAIT_LIMIT);
         sampler.tick(now, |row| {
             rows += u64::from(["cgroup", "process"].contains(&&*row.schema.section));
         });

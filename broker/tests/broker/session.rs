@@ -84,11 +84,19 @@ fn what_is_acknowledged_is_there_once_after_a_restart() {
     agent.acked(20);
     let wanted: Vec<i64> = (1..=20).map(|n| base + n * 1000).collect();
     assert_eq!(times(&broker), wanted);
-    let updates: Vec<_> =
-        std::iter::from_fn(|| listening.recv_timeout(Duration::from_millis(200))).collect();
-    assert!(matches!(updates.first(), Some(FeedUpdate::Host(_))), "{updates:?}");
-    let frames = updates.iter().filter(|u| matches!(u, FeedUpdate::Frame(_))).count();
-    assert_eq!(frames, 20);
+
+    let first = listening.recv_timeout(WAIT_LIMIT);
+    assert!(matches!(first, Some(FeedUpdate::Host(_))), "{first:?}");
+    let frames_within = |limit| {
+        let updates = std::iter::from_fn({
+            let listening = &listening;
+            move || listening.recv_timeout(limit)
+        });
+        updates.filter(|update| matches!(update, FeedUpdate::Frame(_)))
+    };
+    assert_eq!(frames_within(WAIT_LIMIT).take(20).count(), 20);
+    assert_eq!(frames_within(Duration::from_millis(200)).count(), 0);
+
     // The acknowledgement was lost: the agent comes back and sends half of it again.
     drop(agent);
     let (mut agent, stored) = Peer::begin(&broker, &identity, hello(HOST, "a"));

@@ -19,7 +19,10 @@ done
 ip link set lo up
 cd "$folder"
 
-podman() { command podman --cgroup-manager cgroupfs --runtime runc --events-backend none --storage-driver vfs "$@"; }
+podman() {
+  command podman --cgroup-manager cgroupfs --runtime runc --events-backend none --storage-driver vfs \
+    --network-config-dir "$folder/networks" "$@"
+}
 start() {
   podman run -d --pull never --cgroup-parent "/$group" --ulimit nofile=1024:1024 --ulimit nproc=1024:1024 "$@" >/dev/null
 }

@@ -66,6 +66,10 @@ fn a_pass_stands_for_its_source_until_the_check_fails() {
     assert!(!checkout.succeeds("touch new; scripts/passes has lint"));
     assert!(checkout.succeeds("rm new; scripts/passes has lint"));
 
+    // nextest ends with a failure when it is interrupted.
+    assert!(!checkout.succeeds("scripts/passes run lint sh -c 'kill -TERM $PPID; exit 100'"));
+    assert!(checkout.has_record("lint"));
+
     assert_eq!(checkout.run("scripts/passes run lint sh -c 'exit 3'").status.code(), Some(3));
     assert!(!checkout.has_record("lint"));
 }
@@ -81,6 +85,7 @@ fn a_pass_that_proves_less_is_not_recorded() {
         &commit_meanwhile,
         "scripts/passes run test sh -c 'echo Redis >>$STROBE_SKIPPED'",
         "STROBE_BLESS=1 scripts/passes run test true",
+        "STROBE_LOGQL_SEEDS=0 scripts/passes run test true",
         "NEXTEST_RETRIES=1 scripts/passes run test true",
         "STROBE_PROGRAMS=/opt/old scripts/passes run test true",
         "rm -rf .git; scripts/passes run test true",

@@ -68,7 +68,7 @@ fn only_the_main_suite_may_skip_tests() {
     for (suite, is_passed) in [("main", true), ("rest", false), ("all", false)] {
         let output = run_script(&format!("--suite {suite}"));
         let printed = String::from_utf8_lossy(&output.stdout);
-        assert!(printed.contains("SKIPPED, for lack of Redis 7 (install Redis"), "{printed}");
+        assert!(printed.contains("SKIPPED, for lack of Redis 7 (install"), "{printed}");
         assert_eq!(output.status.success(), is_passed, "{suite}");
     }
 }

@@ -79,7 +79,7 @@ impl Door {
 
     fn connect(&self) -> TcpStream {
         let stream = TcpStream::connect(self.viz.as_ref().unwrap().addr()).unwrap();
-        stream.set_read_timeout(Some(Duration::from_secs(10))).unwrap();
+        stream.set_read_timeout(Some(strobe_test_support::WAIT_LIMIT)).unwrap();
         stream
     }
 
@@ -370,6 +370,6 @@ fn over_the_memory_budget_responses_wait_until_clients_have_read() {
     let held = held.expect("the budget holds a response back");
 
     drop(greedy);
-    held.set_read_timeout(Some(Duration::from_secs(10))).unwrap();
+    held.set_read_timeout(Some(strobe_test_support::WAIT_LIMIT)).unwrap();
     assert!(std::io::read_to_string(held).unwrap().starts_with("HTTP/1.1 200 "));
 }

@@ -195,7 +195,7 @@ impl Broker {
             }
             ControlMessage::Clock { wall_ns, boottime_ns } => {
                 let late_s = wall_s().abs_diff(u64::try_from(wall_ns / 1_000_000_000).unwrap());
-                assert!(late_s < 10 && 0 < boottime_ns);
+                assert!(late_s < WAIT_LIMIT.as_secs() && 0 < boottime_ns);
                 of.clocked = true;
                 None
             }

@@ -66,7 +66,7 @@ fn the_kernels_report_reaches_the_link_and_costs_no_other_datagram() {
         socket.receive(now, &mut client).unwrap();
         socket.report_closed_ports(now, &mut client);
 
-        open.set_read_timeout(Some(Duration::from_secs(5))).unwrap();
+        open.set_read_timeout(Some(strobe_test_support::WAIT_LIMIT)).unwrap();
         assert!(1000 < open.recv(&mut [0; 2000]).unwrap());
         client.on_timeout(now + Duration::from_secs(1));
         let is_ended = |event| matches!(event, LinkEvent::Closed { conn: ended, why } if ended == conn && why.is_port_closed());

@@ -182,7 +182,7 @@ fn a_request_that_waits_for_the_rtnl_lock_gives_way_to_the_text() {
     assert!(!links.read(2));
     assert!(!links.read(3));
     drop(held);
-    assert!(links.pool.as_mut().unwrap().wait_for(1, |_| true, Duration::from_secs(30)));
+    assert!(links.pool.as_mut().unwrap().wait_for(1, |_| true, strobe_test_support::WAIT_LIMIT));
     assert!(links.is_chosen() && links.read(4));
 }
 

@@ -6,7 +6,6 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
-use std::time::Duration;
 
 /// Serves one connection after another until it is dropped.
 pub(super) struct LoopbackServer {
@@ -65,7 +64,7 @@ impl MockService {
     }
 
     pub(super) fn next(&self) -> RecordedRequest {
-        self.requests.recv_timeout(Duration::from_secs(60)).expect("a request")
+        self.requests.recv_timeout(strobe_test_support::WAIT_LIMIT).expect("a request")
     }
 }
 

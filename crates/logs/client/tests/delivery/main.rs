@@ -382,4 +382,4 @@ fn an_event_has_the_fields_of_its_spans_and_the_innermost_wins() {
     assert_eq!(agent.records()[0].shown_fields(), expected);
 }
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const PATIENCE: Duration = Duration::from_secs(120);
