@@ -82,7 +82,9 @@ impl World {
 }
 
 fn remount(dir: &Path, how: &str) {
-    let done = Command::new("mount").args(["-o", &format!("remount,{how}")]).arg(dir).status();
+    // With a source, `mount` does not repeat the current options. They name an owner that a user namespace does not know.
+    let done =
+        Command::new("mount").args(["-o", &format!("remount,{how}"), "tmpfs"]).arg(dir).status();
     assert!(done.unwrap().success());
 }
 
