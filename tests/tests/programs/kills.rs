@@ -12,7 +12,7 @@ use strobe_wire::random::SeededRandom;
 #[test]
 fn what_was_acknowledged_survives_every_kill() {
     let rounds = std::env::var("STROBE_ROUNDS")
-        .map_or(few_or_all(3, 1000), |text| text.parse().expect("a number"));
+        .map_or_else(|_| few_or_all(3, 1000), |text| text.parse().expect("a number"));
     let folder = Folder::new("kills");
     let address = free_address();
     let mut writer = LedgerWriter::new("kills", 20);

@@ -76,6 +76,7 @@ fn the_last_release_is_upgraded_under_load() {
     upgrade_under_load(&Version::Release(directory.into()));
 }
 
+#[expect(clippy::print_stdout, reason = "a release's check reports its figures")]
 fn upgrade_under_load(old: &Version) {
     // The old protocols have neither alerting nor a fleet configuration. A real release has both.
     let has_old_protocols = matches!(old, Version::OldProtocols);

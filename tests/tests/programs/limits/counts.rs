@@ -71,7 +71,6 @@ fn resend_after_a_death(settings: &str, before_death: fn(&CopySite)) -> ResentDe
     pause(100);
     wait("the warnings end", || site.cluster.query(1, "jobs_total").1.is_empty());
     let logged = std::fs::read_to_string(log).unwrap();
-    println!("{logged}");
     ResentDelta {
         increases: increases(&site.http[1]),
         has_warned: logged.contains("may count twice"),
