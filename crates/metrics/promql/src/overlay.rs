@@ -6,8 +6,8 @@
 use crate::error::QueryError;
 use crate::reduce::LOOKBACK_MS;
 use crate::value::{NAME, Sample, SeriesLabels};
-use std::collections::BTreeMap;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use strobe_store::{CompiledMatcher, LabelMatcher, MatchOp, TimeRange};
 
 /// Series in memory, by metric name. Clones share them.
@@ -16,6 +16,8 @@ pub struct SeriesOverlay {
     metrics: Arc<RwLock<BTreeMap<String, OverlayMetric>>>,
     /// Whether it also answers selectors that name no metric, or one that it does not have.
     hides_store: bool,
+    /// Filled only if it hides the store. Its owner then asks the same queries at every step, and soon drops it.
+    compiled: Arc<Mutex<HashMap<LabelMatcher, Arc<CompiledMatcher>>>>,
 }
 
 #[derive(Debug)]
@@ -100,7 +102,8 @@ impl SeriesOverlay {
         range: TimeRange,
         mut visit: impl FnMut(OverlaySlice<'_>) -> Result<(), QueryError>,
     ) -> Result<(), QueryError> {
-        let filters = matchers.iter().map(CompiledMatcher::new).collect::<Result<Vec<_>, _>>()?;
+        let filters = matchers.iter().map(|matcher| self.compile(matcher));
+        let filters = filters.collect::<Result<Vec<_>, _>>()?;
         let name = matchers.iter().find(|it| it.name == NAME && it.op == MatchOp::Equal);
         let metrics = self.metrics.read().unwrap_or_else(PoisonError::into_inner);
         let candidates: Vec<&OverlayMetric> = match name {
@@ -121,6 +124,22 @@ impl SeriesOverlay {
         }
         Ok(())
     }
+
+    fn compile(&self, matcher: &LabelMatcher) -> Result<Arc<CompiledMatcher>, QueryError> {
+        if !self.hides_store || !matches!(matcher.op, MatchOp::Regex | MatchOp::NotRegex) {
+            return Ok(Arc::new(CompiledMatcher::new(matcher)?));
+        }
+
+        let mut compiled = self.compiled.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(known) = compiled.get(matcher) {
+            return Ok(Arc::clone(known));
+        }
+        let new = Arc::new(CompiledMatcher::new(matcher)?);
+        if compiled.len() < COMPILED_PATTERNS_MAX {
+            compiled.insert(matcher.clone(), Arc::clone(&new));
+        }
+        Ok(new)
+    }
 }
 
 impl OverlayMetric {
@@ -128,3 +147,5 @@ impl OverlayMetric {
         Self { from_ms: i64::MIN, series: BTreeMap::new() }
     }
 }
+
+const COMPILED_PATTERNS_MAX: usize = 128;
