@@ -24,6 +24,7 @@ mod people;
 mod persistence;
 mod sending;
 mod stand_in;
+mod unheard;
 mod views;
 
 // Its parts.

@@ -12,6 +12,7 @@ use crate::alert::ReportedAlert;
 use crate::duration::DAY_MS;
 use crate::labels::{ALERT_NAME, LabelSet};
 use crate::notification::{ChannelId, DeliveryStatus};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl AlertDispatcher {
@@ -88,6 +89,7 @@ impl AlertDispatcher {
         }
         let mut joined = QueuedMessage {
             id: next.id.clone(),
+            introduced: BTreeSet::new(),
             attempts: AttemptState::default(),
             ..rejected.clone()
         };
@@ -115,6 +117,7 @@ impl AlertDispatcher {
             return;
         };
         self.counters.given_up += 1;
+        self.note_unheard(&message, &groups);
         if let Some(reason) = reason {
             let entry = message.to_log_entry(
                 DeliveryStatus::Rejected,
@@ -187,7 +190,8 @@ impl AlertDispatcher {
         if !message.audience.insert(fallback.clone()) {
             return;
         }
-        let mut copy = message.clone();
+        // The fallback may know of alerts that the failing channel does not.
+        let mut copy = QueuedMessage { introduced: BTreeSet::new(), ..message.clone() };
         self.changes.mark(RecordTable::Messages, number);
         if copy.group.is_some_and(|id| !self.add_fallback(id, fallback, failing)) {
             return;
@@ -212,6 +216,7 @@ impl AlertDispatcher {
                 }
 
                 let receipt = group.progress.receipt_mut(fallback);
+                receipt.unheard.remove(&fingerprint);
                 if snapshot.ends_ms.is_some() {
                     receipt.omitted.remove(&fingerprint);
                 } else if !receipt.firing.contains(&fingerprint) {
@@ -239,7 +244,8 @@ impl AlertDispatcher {
             let own = progress.receipt_mut(&channel.id);
             let omitted = &own.open_alerts() - &receipt.firing;
             let channel = channel.id.clone();
-            *own = ChannelReceipt { channel, omitted, is_lost: false, ..receipt.clone() };
+            let unheard = BTreeSet::new();
+            *own = ChannelReceipt { channel, omitted, unheard, is_lost: false, ..receipt.clone() };
         }
         self.changes.mark(RecordTable::Groups, id.0);
         self.wake_group(id);

@@ -259,6 +259,9 @@ impl<'a> GroupFlush<'a> {
             let owed = open.intersection(&self.content.ended);
             content.resolved.extend(owed.filter(|_| channel.send_resolved));
         }
+        if let Some(receipt) = receipt {
+            content.resolved.retain(|alert| !receipt.unheard.contains(alert));
+        }
     }
 
     /// Returns whether a channel that knows of the `open` alerts may get a message with only their resolutions.
@@ -299,14 +302,20 @@ impl<'a> GroupFlush<'a> {
         let is_stale = is_due(refresh_ms(receipt)) || (self.is_tick && is_due(repeat_ms(receipt)));
 
         let mut alerts = BTreeMap::new();
+        let mut introduced = BTreeSet::new();
         if must_tell || (is_stale && !self.dispatcher.has_queued(&channel.id, self.id)) {
             let told = firing.iter().chain(resolved.iter().filter(|_| channel.send_resolved));
             alerts = take_snapshots(&self.dispatcher.alerts, told);
             let mut omitted = &(&receipt.open_alerts() - &firing) - &resolved;
             omitted.retain(|_| channel.send_resolved);
+            // The resolution of any alert may be the one that closes an incident of its whole group.
+            if channel.send_resolved && !channel.opens_incidents() {
+                introduced = &firing - &(&receipt.open_alerts() - &receipt.unheard);
+            }
             *receipt = ChannelReceipt {
                 channel: channel.id.clone(),
                 at_ms: self.now_ms,
+                unheard: &receipt.unheard & &omitted,
                 firing,
                 resolved,
                 omitted,
@@ -326,7 +335,8 @@ impl<'a> GroupFlush<'a> {
         if !alerts.is_empty() {
             let notices = self.notices_for(channel);
             let reason = news.unwrap_or(NotificationReason::Repeat);
-            let message = QueuedMessage { alerts, notices, reason, ..self.empty_message() };
+            let message =
+                QueuedMessage { alerts, introduced, notices, reason, ..self.empty_message() };
             self.dispatcher.enqueue(channel, message);
         }
     }
@@ -353,11 +363,12 @@ impl<'a> GroupFlush<'a> {
             let open = receipt.open_alerts();
             let ended = &open & &self.content.ended;
             let is_finished = ended.len() == open.len();
+            let owed = &ended - &receipt.unheard;
             let channel = self.config.channels.channel(&receipt.channel).filter(|channel| {
-                channel.send_resolved && !ended.is_empty() && self.may_resolve_alone(channel, &open)
+                channel.send_resolved && !owed.is_empty() && self.may_resolve_alone(channel, &open)
             });
             if let Some(channel) = channel {
-                let alerts = take_snapshots(&self.dispatcher.alerts, &ended);
+                let alerts = take_snapshots(&self.dispatcher.alerts, &owed);
                 let reason = match is_finished {
                     true => NotificationReason::AllResolved,
                     false => NotificationReason::SomeResolved,

@@ -68,6 +68,9 @@ pub(super) struct ChannelReceipt {
     /// Alerts that an earlier message named as firing, and that this one left out.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) omitted: BTreeSet<LabelFingerprint>,
+    /// Open alerts whose messages were all given up, and have certainly not arrived. They are owed no resolution.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) unheard: BTreeSet<LabelFingerprint>,
     /// Whether that message was given up.
     pub(super) is_lost: bool,
 }
@@ -146,6 +149,7 @@ impl ChannelReceipt {
     pub(super) fn forget(&mut self, fingerprint: LabelFingerprint) {
         self.firing.remove(&fingerprint);
         self.omitted.remove(&fingerprint);
+        self.unheard.remove(&fingerprint);
     }
 
     pub(super) fn repeat_ms(&self, route: &AlertRoute) -> i64 {

@@ -26,6 +26,9 @@ pub(super) struct QueuedMessage {
     #[serde(default)]
     pub(super) reason: NotificationReason,
     pub(super) alerts: BTreeMap<LabelFingerprint, AlertSnapshot>,
+    /// The firing alerts of which no earlier message tells the channel.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) introduced: BTreeSet<LabelFingerprint>,
     pub(super) decided_ms: i64,
     pub(super) notices: Vec<String>,
     /// The receivers that hear of the same change, and so need no copy if this channel fails.
@@ -70,6 +73,9 @@ impl QueuedMessage {
             self.route_labels.0.retain(|name, value| later.route_labels.value(name) == value);
         }
 
+        // An alert that ends here and begins again there is still known to the channel from its last episode.
+        let introduced = later.introduced.into_iter();
+        self.introduced.extend(introduced.filter(|alert| !self.alerts.contains_key(alert)));
         self.alerts.extend(later.alerts);
         let is_firing = self.alerts.values().any(|snapshot| snapshot.ends_ms.is_none());
         self.reason = self.reason.merged_with(later.reason, is_firing);

@@ -112,6 +112,38 @@ fn an_alert_that_a_new_route_has_taken_resolves_in_its_old_group_too() {
     world.assert_told(&["30s a +A +B", "1h b +A", "2h b -A", "2h5m a -A +B"]);
 }
 
+#[test]
+fn a_channel_that_never_got_the_alert_gets_no_resolution() {
+    use DeliveryStatus::{Deferred, Delivered, Rejected};
+
+    let mut world = TestWorld::new(QUIET_FAILURES);
+    world.answer("a", Rejected).fire("A").until("1h").restart().end("A").answer("a", Delivered);
+    world.until("2d").assert_told(&[]);
+
+    // The resolution waits in the queue when the firing message is given up.
+    let mut world = TestWorld::new(QUIET_FAILURES);
+    world.answer("a", Deferred).fire("A").until("1h").end("A").until("2h");
+    world.answer("a", Rejected).until("3h").answer("a", Delivered).until("2d").assert_told(&[]);
+
+    // It has heard of one of two alerts.
+    let mut world = TestWorld::new(QUIET_FAILURES);
+    world.fire("A").until("1m").answer("a", Rejected).fire("B").until("1h");
+    world.answer("a", Delivered).end("A").end("B").until("2d");
+    world.assert_told(&["30s a +A", "1h30s a -A"]);
+}
+
+#[test]
+fn a_channel_that_may_have_got_the_alert_gets_the_resolution() {
+    use DeliveryStatus::{Delivered, Rejected, Unanswered};
+
+    for (first, then) in [(Unanswered, Rejected), (Delivered, Rejected), (Rejected, Delivered)] {
+        let mut world = TestWorld::new(QUIET_FAILURES);
+        world.answer("a", first).fire("A").until("1m").answer("a", then).until("10h");
+        world.answer("a", Delivered).end("A").until("2d");
+        assert!(world.transcript.last().unwrap().ends_with("a -A"), "{first:?} {then:?}");
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), cases: 300, failure_persistence: None, ..ProptestConfig::default() })]
 
@@ -163,6 +195,8 @@ fn apply(world: &mut TestWorld, event: u8) {
     }
 }
 
+const QUIET_FAILURES: &str =
+    "route: {receiver: a, routes: [{matchers: [alertname=ChannelFailing], receiver: none}]}";
 const ALERT_TABLE: u8 = 2;
 const GROUP_TABLE: u8 = 3;
 const ALERTS: [&str; 4] = ["A g=1", "B g=1", "C g=1", "D g=2"];
