@@ -196,8 +196,8 @@ fn row([instance, check]: CheckKey, visible: VisibleCheck, result: LatestResult)
     // A new leader counts its strikes from 0, while the verdict of the last one stands.
     let state = match value(STRIKES) {
         None => "unknown",
-        Some(0.0) => "up",
         Some(_) if value(DOWN) == Some(1.0) => "down",
+        Some(0.0) => "up",
         Some(_) => "failing",
     };
 

@@ -10,6 +10,7 @@ pub mod checks;
 #[doc(hidden)]
 pub mod devices;
 mod ephemeral;
+mod flapping;
 pub(crate) mod grant_service;
 pub(crate) mod host_service;
 mod jobs;

@@ -12,6 +12,7 @@
 
 pub use crate::settings::host_checks::HostChecksConfig;
 
+use super::flapping::FlapDetector;
 use super::probes::{DOWN, REASON};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use strobe_cluster::kinds::targets::TargetRecord;
@@ -39,6 +40,7 @@ pub struct HostChecks {
     live: BTreeMap<Labels, SeriesSource>,
     /// The series of each check's present reason, if it has one.
     reasons: BTreeMap<MachineCheck, Labels>,
+    flaps: BTreeMap<MachineCheck, FlapDetector>,
     counts: LookoutCounts,
 }
 
@@ -122,6 +124,7 @@ impl HostChecks {
             samples: Vec::new(),
             live: BTreeMap::new(),
             reasons: BTreeMap::new(),
+            flaps: BTreeMap::new(),
             counts: LookoutCounts::default(),
         }
     }
@@ -156,6 +159,7 @@ impl HostChecks {
             all.into_iter().partition(|(labels, source)| stays(labels, source));
         self.live = live;
         self.reasons.retain(|_, labels| self.live.contains_key(labels));
+        self.flaps.retain(|key, _| self.schedule.standing(&key.name, &key.check).is_some());
 
         let stale = (wall_ms, f64::from_bits(STALE));
         self.samples
@@ -169,6 +173,7 @@ impl HostChecks {
         self.schedule.set([], now_ms);
         self.live.clear();
         self.reasons.clear();
+        self.flaps.clear();
     }
 
     /// Handles the machines that one source of discovery has found.
@@ -200,14 +205,21 @@ impl HostChecks {
         self.counts.checked += 1;
         self.counts.failed += u64::from(result.is_err());
 
+        let key = MachineCheck { name: name.clone(), check: check.clone() };
+        let flaps = self.flaps.entry(key).or_default();
+        flaps.record(result.is_ok(), self.config.strikes_max);
+        let is_flapping = flaps.is_flapping();
+
         // Only transitions are logged, or a machine that is down would add a line with every check.
         match self.schedule.done(name, check, result.is_ok()) {
             Some(CheckTransition::Down) => {
                 let why = result.as_ref().err().map_or("", String::as_str);
                 log::warn!("{name} is down (check {check}): {why}");
             }
-            Some(CheckTransition::Up) => log::info!("{name} is up again (check {check})"),
-            None => {}
+            Some(CheckTransition::Up) if !is_flapping => {
+                log::info!("{name} is up again (check {check})");
+            }
+            Some(CheckTransition::Up) | None => {}
         }
 
         let status = self.schedule.standing(name, check);
@@ -233,7 +245,10 @@ impl HostChecks {
         // Strikes begin anew after a restart or at another leader. While they are counted the last verdict
         // stands, so that a machine that stays down is not reported as recovered in between.
         let has_verdict = matches!(status, Some(CheckStatus::Up | CheckStatus::Down));
-        let verdict = has_verdict.then_some((DOWN, 1.0 - up));
+        let verdict = match is_flapping {
+            true => Some((DOWN, 1.0)),
+            false => has_verdict.then_some((DOWN, 1.0 - up)),
+        };
         for (metric, value) in measured.into_iter().chain(verdict) {
             let labels = labels(metric, &[("check", &text), ("instance", name)]);
             let source = SeriesSource::Check { target: name.clone(), check: check.clone() };
@@ -330,8 +345,12 @@ impl HostChecks {
     /// Returns the counters and gauges for `/metrics`.
     #[must_use]
     pub fn counts(&self) -> LookoutCounts {
-        let is_down = |standing| standing == CheckStatus::Down;
-        let down = self.schedule.standings().filter(|(.., standing)| is_down(*standing)).count();
+        let standings = self.schedule.standings();
+        let down = standings
+            .filter(|(name, check, status)| {
+                *status == CheckStatus::Down || self.is_flapping(name, check)
+            })
+            .count();
         LookoutCounts {
             refused: self.schedule.refused(),
             passed_over: self.schedule.skipped_count(),
@@ -345,13 +364,19 @@ impl HostChecks {
     /// only disappears.
     fn clear_verdicts(&mut self, wanted: &BTreeSet<(String, HealthCheck)>, wall_ms: i64) {
         for (name, check, status) in self.schedule.standings() {
-            let is_failing = matches!(status, CheckStatus::Failing(_) | CheckStatus::Down);
+            let is_failing = matches!(status, CheckStatus::Failing(_) | CheckStatus::Down)
+                || self.is_flapping(name, check);
             if is_failing && !wanted.contains(&(name.to_owned(), check.clone())) {
                 let labels = labels(DOWN, &[("check", &check.to_string()), ("instance", name)]);
                 self.live.remove(&labels);
                 self.samples.push(RemoteSeries { labels, samples: vec![(wall_ms, 0.0)] });
             }
         }
+    }
+
+    fn is_flapping(&self, name: &str, check: &HealthCheck) -> bool {
+        let key = MachineCheck { name: name.to_owned(), check: check.clone() };
+        self.flaps.get(&key).is_some_and(FlapDetector::is_flapping)
     }
 
     fn info_series(&self) -> impl Iterator<Item = Labels> {

@@ -11,6 +11,7 @@
 use super::attempt::{ProbeId, ProbeJob, ProbeResult};
 use super::samples::{DOWN, ProbeSample, samples_of};
 use crate::hosts::checks::LookoutCounts;
+use crate::hosts::flapping::FlapDetector;
 use crate::settings::check_spec::{AnyCheck, ProbeSpec};
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -53,6 +54,7 @@ struct ScheduledProbe {
     due_ms: u64,
     is_running: bool,
     strikes: u32,
+    flaps: FlapDetector,
     /// `None` until it has succeeded or run out of strikes here. Until then, another leader's verdict stands.
     is_down: Option<bool>,
     latest: Vec<ProbeSample>,
@@ -104,7 +106,7 @@ impl ProbeSchedule {
 
         for (id, ended) in &before {
             // The verdict of a failing probe ends with a 0. Its alert would wait for a series that only disappears.
-            let is_failing = ended.strikes > 0;
+            let is_failing = ended.strikes > 0 || ended.flaps.is_flapping();
             let others = ended.latest.iter().filter(|sample| !is_failing || sample.metric != DOWN);
             self.samples.extend(others.map(|sample| stale(sample, id, wall_ms)));
             self.samples
@@ -176,7 +178,7 @@ impl ProbeSchedule {
         self.counts.failed += u64::from(result.failure.is_some());
         probe.judge(result, self.defaults.strikes_max);
         // With an interval of hours, neither the verdict nor the recovery should take hours.
-        if result.failure.is_some() {
+        if probe.flaps.has_failures() {
             probe.due_ms = probe.due_ms.min(now_ms + RETRY_MS_MAX);
         }
 
@@ -250,6 +252,7 @@ impl ScheduledProbe {
             due_ms,
             is_running: false,
             strikes: 0,
+            flaps: FlapDetector::default(),
             is_down: None,
             latest: Vec::new(),
             repeat_ms: None,
@@ -268,17 +271,19 @@ impl ScheduledProbe {
     fn judge(&mut self, result: &ProbeResult, strikes_max: u32) {
         let ProbeId { instance, check } = &self.job.id;
         let was_down = self.is_down == Some(true);
+        self.flaps.record(result.failure.is_none(), strikes_max);
+        let is_flapping = self.flaps.is_flapping();
         let Some(failure) = &result.failure else {
-            if was_down {
+            if was_down && !is_flapping {
                 log::info!("{instance} is up again (check {check})");
             }
             self.strikes = 0;
-            self.is_down = Some(false);
+            self.is_down = Some(is_flapping);
             return;
         };
 
         self.strikes = strikes_max.min(self.strikes + 1);
-        if self.strikes == strikes_max && !was_down {
+        if (self.strikes == strikes_max || is_flapping) && !was_down {
             log::warn!("{instance} is down (check {check}): {failure}");
             self.is_down = Some(true);
         }
@@ -363,6 +368,18 @@ mod tests {
         assert!(live_runs_ms.array_windows().all(|[a, b]| b - a == 10_000), "{live_runs_ms:?}");
         assert_eq!(schedule.counts.down, 1000);
         assert!(schedule.counts.passed_over > 0);
+    }
+
+    #[test]
+    fn a_site_that_fails_three_of_four_requests_stays_down() {
+        let mut schedule = schedule(&[("a".to_owned(), "icmp")], 8);
+        for now_ms in (0..1_800_000).step_by(1000) {
+            for job in schedule.take_due(now_ms, 0) {
+                let is_up = schedule.counts.checked % 4 == 3;
+                schedule.finish(&job, Some(&result(is_up)), now_ms, 0);
+            }
+            assert!(now_ms < 360_000 || schedule.counts.down == 1, "{now_ms}");
+        }
     }
 
     #[test]
