@@ -15,6 +15,7 @@ use std::thread::Thread;
 use std::time::Duration;
 use strobe_rules::alert::ReportedAlert;
 use strobe_rules::dispatch::AlertDispatcher;
+use strobe_rules::labels::LabelSet;
 use strobe_rules::notification::{ChannelId, DeliveryOutcome};
 
 /// Alerts, silences and notifications, if this broker does the alerting.
@@ -83,6 +84,12 @@ impl AlertService {
     /// Returns a number while this broker does the alerting, and another one each time that it begins to.
     pub(crate) fn tenure(&self) -> Option<u64> {
         lock(&self.coordinator).tenure()
+    }
+
+    /// See [`AlertDispatcher::is_silenced_alone`]. It does not wait for a takeover, in which no rule runs.
+    pub(crate) fn is_silenced_alone(&self, labels: &LabelSet) -> bool {
+        let coordinator = lock(&self.coordinator);
+        coordinator.dispatcher().is_some_and(|dispatcher| dispatcher.is_silenced_alone(labels))
     }
 
     /// Calls `read` with the dispatcher and the time. All of alerting waits meanwhile.

@@ -167,6 +167,20 @@ impl DocumentService {
         self.change(|table, _| self.mark_alert_forms(table))
     }
 
+    /// The same for [`documents::RULE_EPISODES`].
+    pub(crate) fn admit_rule_episodes(&self) -> Result<(), ServiceError> {
+        self.check_episode_support()?;
+        self.change(|table, _| {
+            table.mark_rule_episodes();
+            Ok(())
+        })
+    }
+
+    /// Only checks, for use within another change.
+    pub(crate) fn check_episode_support(&self) -> Result<(), ServiceError> {
+        self.peers.check_episode_support()
+    }
+
     /// Replaces the changes to one default rule by what `edit` makes of them.
     pub(crate) fn adjust_rule(
         &self,
@@ -242,6 +256,10 @@ impl DocumentService {
                 if findings.needs_form_support {
                     self.mark_alert_forms(table)?;
                 }
+                if findings.needs_episode_support {
+                    self.check_episode_support()?;
+                    table.mark_rule_episodes();
+                }
                 lines.extend(findings.warnings);
             }
             lines.insert(0, describe(&files, table.is_changed()));
@@ -271,12 +289,19 @@ impl DocumentService {
         let settings = AlertSettings::of(settings).map_err(ServiceError::invalid)?;
         let own_rules = RuleFile::parse("rules_text", settings.rules_text.as_bytes());
         let mut needs_log_support = own_rules.as_ref().is_ok_and(RuleFile::needs_log_support);
+        let mut needs_episode_support =
+            own_rules.as_ref().is_ok_and(RuleFile::needs_episode_support);
         if own_rules.is_ok_and(|file| file.needs_form_support()) {
             self.admit_alert_forms()?;
         }
         if !settings.has_same_paths(&self.current().settings) {
             let findings = LocalFiles::read(&settings).and_then(|files| files.check());
-            needs_log_support |= findings.map_err(ServiceError::invalid)?.needs_log_support;
+            let findings = findings.map_err(ServiceError::invalid)?;
+            needs_log_support |= findings.needs_log_support;
+            needs_episode_support |= findings.needs_episode_support;
+        }
+        if needs_episode_support {
+            self.admit_rule_episodes()?;
         }
         if needs_log_support { self.admit_log_rules() } else { Ok(()) }
     }

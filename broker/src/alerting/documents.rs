@@ -9,6 +9,7 @@
 //!  prometheus                     `global` and `alerting` of prometheus.yml, as JSON
 //!  seen/KIND/B                    a digest of the files that broker B has last read
 //!  log-rules                      present once a rule over logs has been stored
+//!  rule-episodes                  the same for `ends_when` and the keys that came with it
 //!  restored                       present from a restore until sending is resumed
 //! ```
 //!
@@ -146,6 +147,11 @@ impl DocumentTable {
     /// Records that all members have been seen to support [`documents::ALERT_FORMS`].
     pub(crate) fn mark_alert_forms(&mut self) {
         self.set(documents::ALERT_FORMS_KEY, Some(Vec::new()));
+    }
+
+    /// Records that all members have been seen to support [`documents::RULE_EPISODES`].
+    pub(crate) fn mark_rule_episodes(&mut self) {
+        self.set(documents::RULE_EPISODES_KEY, Some(Vec::new()));
     }
 
     /// Moves the added channels out of the way of a file that is about to be stored.

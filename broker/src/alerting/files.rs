@@ -90,6 +90,7 @@ pub(crate) struct FileFindings {
     pub(crate) warnings: Vec<String>,
     pub(crate) needs_log_support: bool,
     pub(crate) needs_form_support: bool,
+    pub(crate) needs_episode_support: bool,
 }
 
 /// The rule files that a broker's settings match.
@@ -145,6 +146,7 @@ impl LocalFiles {
             let file = RuleFile::parse(name, text.as_bytes()).map_err(|why| why.to_string())?;
             findings.needs_log_support |= file.needs_log_support();
             findings.needs_form_support |= file.needs_form_support();
+            findings.needs_episode_support |= file.needs_episode_support();
             findings.warnings.extend(file.warnings);
         }
         if let Some(routing) = &self.routing {

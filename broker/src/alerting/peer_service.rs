@@ -53,6 +53,11 @@ impl AlertPeerService {
         self.gate.check(documents::ALERT_FORMS)
     }
 
+    /// The same for `ends_when` and the other rule keys that came with it.
+    pub(crate) fn check_episode_support(&self) -> Result<(), ServiceError> {
+        self.gate.check(documents::RULE_EPISODES)
+    }
+
     pub(crate) fn has_questions(&self, view: &PlaneView) -> bool {
         self.gate.has_questions(&view.feature_view())
     }

@@ -126,6 +126,9 @@ impl RuleService {
         if file.parsed.needs_form_support() {
             self.documents.admit_alert_forms()?;
         }
+        if file.parsed.needs_episode_support() {
+            self.documents.admit_rule_episodes()?;
+        }
         *lock(&self.checked) = Arc::downgrade(&file);
 
         // The same text may come twice, from a client that has not heard the first answer.
@@ -153,7 +156,10 @@ impl RuleService {
         self.documents.edit_rule_file(name, author, |old| {
             let text = edit(old)?;
             let parsed = text.as_ref().map(|text| RuleFile::parse(name, text.as_bytes()));
-            parsed.transpose().map_err(ServiceError::invalid)?;
+            let parsed = parsed.transpose().map_err(ServiceError::invalid)?;
+            if parsed.is_some_and(|file| file.needs_episode_support()) {
+                self.documents.check_episode_support()?;
+            }
             Ok(text)
         })
     }

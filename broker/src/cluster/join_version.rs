@@ -18,7 +18,7 @@ pub(crate) fn is_older_broker(disk: u64) -> bool {
 
 /// Returns why such a broker cannot join.
 pub(crate) fn obstacle_to_older_broker(state: &AgreedState) -> Option<String> {
-    let feature = [job_runs::FEATURE, documents::ALERT_FORMS]
+    let feature = [job_runs::FEATURE, documents::ALERT_FORMS, documents::RULE_EPISODES]
         .into_iter()
         .find(|feature| feature.is_in_use(state))?;
     Some(format!(

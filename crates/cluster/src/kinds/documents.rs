@@ -51,6 +51,17 @@ pub const ALERT_FORMS: ClusterFeature = ClusterFeature {
 /// The record that is written with the first of them.
 #[doc(hidden)]
 pub const ALERT_FORMS_KEY: &str = "alert-forms";
+/// `ends_when`, `defers_to`, `for_share` and `definitions` in rule files. An older leader would refuse such a file.
+#[doc(hidden)]
+pub const RULE_EPISODES: ClusterFeature = ClusterFeature {
+    name: "rule ends and deferrals",
+    is_in_use: |state| {
+        records(state).iter().any(|record| record.key == RULE_EPISODES_KEY.as_bytes())
+    },
+};
+/// The record that is written with the first such file.
+#[doc(hidden)]
+pub const RULE_EPISODES_KEY: &str = "rule-episodes";
 pub(super) const ENTRY: AgreedKind = AgreedKind {
     number: KIND,
     feature: Some(super::alerts::FEATURE),

@@ -151,6 +151,7 @@ pub fn feature_names() -> BTreeSet<String> {
         versions::LOGS_FEATURE,
         documents::LOG_RULES,
         documents::ALERT_FORMS,
+        documents::RULE_EPISODES,
         tokens::CLAIMS,
         targets::SITE_CHECKS,
     ];

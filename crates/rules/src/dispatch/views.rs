@@ -8,7 +8,7 @@ use super::record::hash_key;
 use super::sending::queue_key;
 use super::silence::AlertSilence;
 use crate::alert::ReportedAlert;
-use crate::labels::{LabelFingerprint, LabelSet};
+use crate::labels::{ALERT_NAME, LabelFingerprint, LabelSet};
 use crate::notification::ChannelId;
 use crate::routing::RoutingConfig;
 use std::sync::Arc;
@@ -83,6 +83,19 @@ impl AlertDispatcher {
     #[must_use]
     pub fn silence(&self, id: &str) -> Option<&AlertSilence> {
         self.silences.entries.get(&hash_key([id])).map(|entry| &entry.silence)
+    }
+
+    /// Returns whether an alert with these labels is silenced, and the other alerts about its subject are not.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_silenced_alone(&self, labels: &LabelSet) -> bool {
+        if self.silences.matching(labels).is_empty() {
+            return false;
+        }
+        let mut subject = labels.clone();
+        // The checks of a host do not have its `job`.
+        subject.0.retain(|name, _| ![ALERT_NAME, "severity", "job"].contains(&name.as_str()));
+        self.silences.matching(&subject).is_empty()
     }
 
     /// Returns how many firing alerts a silence mutes.

@@ -60,6 +60,7 @@ pub(crate) fn facts_of(expr: &MetricExpr) -> ExpressionFacts {
             MetricExpr::Number(_) | MetricExpr::Vector(_) | MetricExpr::LabelReplace(_) => {}
         }
     }
+    facts.short_reach_ms = facts.window_ms.min(BACKLOG_MS);
     facts
 }
 
@@ -317,3 +318,6 @@ pub const HOST_LABELS: [&str; 10] = [
 ];
 const SERVICE: &str = "service_name";
 const SOURCES_MAX: usize = 4;
+
+/// A gap in lines closes: agents reconnect within 8 s, and then send what they have kept.
+const BACKLOG_MS: i64 = 30_000;

@@ -42,8 +42,7 @@ impl<'a> RehearsalPlan<'a> {
                     recorders.entry(definition.name.as_str()).or_default().push(rules.len());
                 }
                 let interval_ms = group.interval_ms.unwrap_or(request.interval_ms).max(1);
-                let promql = (!definition.is_logql()).then(|| definition.query());
-                let selectors = promql.map(SelectorUse::all_in).unwrap_or_default();
+                let selectors = definition.promql_queries().flat_map(SelectorUse::all_in).collect();
                 rules.push(PlannedRule { group, definition, interval_ms, lead_ms: 0, selectors });
             }
         }
@@ -104,7 +103,8 @@ impl<'a> RehearsalPlan<'a> {
         }
 
         let holding = definition.hysteresis.as_mut().map(|it| &mut it.holding_query);
-        let queries = [Some(&mut definition.expression), holding];
+        let end = definition.end.as_mut().map(|end| &mut end.query);
+        let queries = [Some(&mut definition.expression), holding, end];
         for query in queries.into_iter().flatten().chain(&mut definition.facts.presence_query) {
             if let Some(delayed) = without_present_round(query, &is_late) {
                 *query = delayed;
@@ -188,9 +188,10 @@ fn behaviour<'a>(
 ) -> impl Ord + use<'a> {
     // Writing out the default interval changes nothing.
     let interval_ms = group.interval_ms.unwrap_or(default_interval_ms);
-    let waits = (rule.for_ms, rule.keep_firing_for_ms, rule.holding);
+    let waits = (rule.for_ms, rule.for_share.to_bits(), rule.keep_firing_for_ms, rule.holding);
+    let conditions = (&rule.expression, rule.end.as_ref().map(|end| &end.query), &rule.deferrals);
     let of_group = (interval_ms, group.query_offset_ms, group.limit);
-    (&rule.name, rule.kind == RuleKind::Alerting, &rule.expression, &rule.labels, waits, of_group)
+    (&rule.name, rule.kind == RuleKind::Alerting, conditions, &rule.labels, waits, of_group)
 }
 
 /// The rest of a longer chain of recording rules runs step by step.

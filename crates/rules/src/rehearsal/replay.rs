@@ -231,8 +231,11 @@ impl SteppedRule {
     ) -> Self {
         // Annotations decide neither when an alert fires nor where it goes, and are most of the work.
         definition.annotation_templates.clear();
-        // A template can give the same series other labels, and so another alert, at any step.
-        let can_rest = !definition.labels.0.values().any(|value| value.contains("{{"));
+        // A template can give the same series other labels, and so another alert, at any step. An end or a deferral
+        // depends on other queries.
+        let can_rest = !definition.labels.0.values().any(|value| value.contains("{{"))
+            && definition.end.is_none()
+            && definition.deferrals.is_empty();
 
         let RuleGroup { file, name, interval_ms, query_offset_ms, limit, .. } = planned.group;
         let group = RuleGroup {

@@ -6,7 +6,7 @@
 use promql_parser::label::MatchOp;
 use promql_parser::parser::token as tokens;
 use promql_parser::parser::value::ValueType;
-use promql_parser::parser::{BinaryExpr, Expr, ParenExpr, VectorSelector};
+use promql_parser::parser::{BinaryExpr, Expr, Offset, ParenExpr, VectorSelector};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use strobe_promql::NAME;
@@ -21,6 +21,8 @@ pub(crate) struct ExpressionFacts {
     pub(crate) first_selector: Option<String>,
     /// The longest range, with those of the subqueries around it.
     pub(crate) window_ms: i64,
+    /// How far back the short ranges reach, with their offsets. A brief gap changes their rates and counts.
+    pub(crate) short_reach_ms: i64,
     pub(crate) has_aggregation: bool,
     /// Whether it has `absent` or `unless`.
     pub(crate) tests_absence: bool,
@@ -44,6 +46,11 @@ impl ExpressionFacts {
         let mut facts = Self { presence_query, ..Self::default() };
         facts.visit(expr, Duration::ZERO);
         facts
+    }
+
+    /// Returns whether the expression may select one of these metrics.
+    pub(crate) fn reads_one_of(&self, metrics: &BTreeSet<String>) -> bool {
+        self.reads_any_metric || !self.metrics.is_disjoint(metrics)
     }
 
     fn visit(&mut self, expr: &Expr, outer_range: Duration) {
@@ -82,6 +89,16 @@ impl ExpressionFacts {
             None => self.reads_any_metric = true,
         }
         self.window_ms = self.window_ms.max(i64::try_from(range.as_millis()).unwrap_or(i64::MAX));
+        let reach = match selector.offset {
+            Some(Offset::Pos(offset)) => range.saturating_add(offset),
+            Some(Offset::Neg(_)) | None => range,
+        };
+        if !range.is_zero()
+            && reach < SHORT_REACH_MAX
+            && let Ok(reach_ms) = i64::try_from(reach.as_millis())
+        {
+            self.short_reach_ms = self.short_reach_ms.max(reach_ms);
+        }
         self.first_selector.get_or_insert_with(|| {
             VectorSelector { offset: None, at: None, ..selector.clone() }.to_string()
         });
@@ -223,5 +240,7 @@ fn without_parens(expr: &Expr) -> &Expr {
     }
 }
 
+/// A gap that is too brief to count as an outage is under a tenth of this.
+const SHORT_REACH_MAX: Duration = Duration::from_secs(20 * 60);
 /// The series that is 1 for each pending or firing alert.
 pub(crate) const ALERTS: &str = "ALERTS";

@@ -1,7 +1,12 @@
 //! One recording or alerting rule, read from its YAML.
 
-use super::analysis::{ChartSubject, ExpressionFacts};
+use super::analysis::{ALERTS, ChartSubject, ExpressionFacts};
+use super::episode::{
+    AlertDeferral, DEFERRAL_KEY, END_KEY, EPISODE_KEYS, EndCondition, SHARE_KEY,
+    needs_episode_support, read_share,
+};
 use super::holding::AlertHolding;
+use super::shared_definitions::SharedDefinitions;
 use crate::labels::LabelSet;
 use crate::log_rules::analysis::{LineSubject, chart_of, facts_of, parse_logql};
 use crate::log_rules::language::{FileLanguage, LANGUAGE_KEY, QueryLanguage};
@@ -43,6 +48,12 @@ pub struct RuleDefinition {
     pub(super) needs_log_support: bool,
     /// The same for a broker of version 0.1.1.
     pub(super) needs_form_support: bool,
+    /// The same for a broker of version 0.1.2.
+    pub(super) needs_episode_support: bool,
+    /// The least share of the time in which the condition of a pending alert must hold.
+    pub(crate) for_share: f64,
+    pub(crate) deferrals: Vec<AlertDeferral>,
+    pub(crate) end: Option<Box<EndCondition>>,
     except_hosts: BTreeSet<String>,
     pub(crate) lines: Option<Box<LineSubject>>,
     pub(crate) keyword: Option<Box<KeywordQuery>>,
@@ -140,15 +151,35 @@ impl RuleDefinition {
             && hosts.any(|host| !host.is_empty() && self.except_hosts.contains(host))
     }
 
+    /// Returns whether a query of this rule may select one of these metrics.
+    pub(crate) fn depends_on(&self, metrics: &BTreeSet<String>) -> bool {
+        self.facts.reads_one_of(metrics)
+            || self.end.as_ref().is_some_and(|end| end.facts.reads_one_of(metrics))
+            || !self.deferrals.is_empty() && metrics.contains(ALERTS)
+    }
+
+    /// Returns the PromQL queries that decide when its alerts begin and end.
+    pub(crate) fn promql_queries(&self) -> impl Iterator<Item = &str> {
+        let own = (!self.is_logql()).then(|| self.query());
+        let end = self.end.as_ref().map(|end| end.query.as_str());
+        own.into_iter().chain(end).chain(self.deferrals.iter().map(|other| other.query.as_str()))
+    }
+
+    /// Returns the labels that the rule sets to nothing. They may change while an alert stays the same.
+    pub(crate) fn erased_label_names(&self) -> Vec<String> {
+        let erased = self.labels.0.iter().filter(|(_, template)| template.is_empty());
+        erased.map(|(name, _)| name.clone()).collect()
+    }
+
     /// Reads a rule of `group`. The caller gives it its id.
     pub(super) fn read(
         node: &YamlNode,
         group: &YamlNode,
+        definitions: &SharedDefinitions,
         file: &FileLanguage<'_>,
     ) -> Result<Self, FileProblem> {
         let kind = read_kind(node)?;
         let name = read_name(node, kind)?;
-        let duration_ms = |key| node.optional(key, YamlNode::duration_ms);
 
         // The rule's labels come last, and so win over the group's.
         let label_maps: Vec<_> = [group, node].iter().filter_map(|it| it.field("labels")).collect();
@@ -160,8 +191,11 @@ impl RuleDefinition {
         let has_template_queries =
             labels.0.values().chain(annotations.0.values()).any(|text| text.contains("query"));
 
-        let condition = read_condition(node)?;
+        let mut condition = read_condition(node)?;
         let expr = node.field("expr");
+        if let Some(expr) = expr {
+            condition.expression = definitions.expand(&condition.expression, expr)?;
+        }
         let choice = expr.map(|_| file.choose(&condition.expression, node, group)).transpose()?;
         let language = choice.as_ref().map_or(condition.language, |choice| choice.language);
         let ExpressionAnalysis { chart, facts, lines, evaluation_fault } =
@@ -177,14 +211,14 @@ impl RuleDefinition {
         let usual_holding = if is_held { AlertHolding::Auto } else { AlertHolding::Off };
         let holding = AlertHolding::read(node)?.or(AlertHolding::read(group)?);
 
-        Ok(Self {
+        let mut rule = Self {
             id: String::new(),
             kind,
             line: node.line(),
             expression: condition.visible_expression(&name, &labels),
             name,
-            for_ms: duration_ms("for")?.unwrap_or(0),
-            keep_firing_for_ms: duration_ms("keep_firing_for")?.unwrap_or(0),
+            for_ms: node.optional("for", YamlNode::duration_ms)?.unwrap_or(0),
+            keep_firing_for_ms: 0,
             language,
             language_warning: choice.and_then(|choice| choice.warning),
             has_expr: expr.is_some(),
@@ -192,6 +226,10 @@ impl RuleDefinition {
                 || file.has_log_keys()
                 || language == QueryLanguage::LogQl,
             needs_form_support: needs_form_support(node) || node.field(EXCEPT_KEY).is_some(),
+            needs_episode_support: needs_episode_support(node, group),
+            for_share: 1.0,
+            deferrals: Vec::new(),
+            end: None,
             except_hosts: node
                 .optional(EXCEPT_KEY, YamlNode::texts)?
                 .into_iter()
@@ -212,8 +250,63 @@ impl RuleDefinition {
             has_template_queries,
             labels,
             annotations,
-            source_json: node.to_json().to_string().as_str().into(),
-        })
+            source_json: Box::default(),
+        };
+        if kind == RuleKind::Alerting {
+            rule.read_episode(node, group, definitions)?;
+        }
+        rule.source_json = rule.standalone_form(node, group).to_string().into();
+        Ok(rule)
+    }
+
+    /// Reads what says when an alert begins and ends, beyond its condition and its `for`.
+    fn read_episode(
+        &mut self,
+        node: &YamlNode,
+        group: &YamlNode,
+        definitions: &SharedDefinitions,
+    ) -> Result<(), FileProblem> {
+        let hold_ms = |node: &YamlNode| node.optional("keep_firing_for", YamlNode::duration_ms);
+        self.keep_firing_for_ms = hold_ms(node)?.or(hold_ms(group)?).unwrap_or(0);
+        self.for_share = read_share(node)?.or(read_share(group)?).unwrap_or(1.0);
+        self.deferrals = AlertDeferral::read_all(node, &self.name)?;
+
+        let Some(end) = node.field(END_KEY) else { return Ok(()) };
+        if self.has_lines() {
+            return Err(end.problem("`ends_when` needs a rule on metrics; use `keep_firing_for`"));
+        }
+        if self.hysteresis.is_some() {
+            return Err(end.problem("`ends_when` and `ends_at` are mutually exclusive; keep one"));
+        }
+        self.end = EndCondition::read(node, definitions)?.map(Box::new);
+
+        // Missing data is no sight of the end.
+        if self.holding == AlertHolding::Off {
+            self.holding = AlertHolding::Auto;
+        }
+        Ok(())
+    }
+
+    /// Returns the rule as it was written, but without need of its group's definitions and times.
+    fn standalone_form(&self, node: &YamlNode, group: &YamlNode) -> serde_json::Value {
+        let mut form = node.to_json();
+        if !self.needs_episode_support {
+            return form;
+        }
+
+        if self.has_expr {
+            form["expr"] = self.expression.as_str().into();
+        }
+        if let Some(end) = &self.end {
+            form[END_KEY] = end.query.as_str().into();
+        }
+        for key in ["keep_firing_for", SHARE_KEY] {
+            let inherited = group.field(key).filter(|_| node.field(key).is_none());
+            if let Some(value) = inherited.filter(|_| self.kind == RuleKind::Alerting) {
+                form[key] = value.to_json();
+            }
+        }
+        form
     }
 }
 
@@ -262,6 +355,7 @@ fn read_kind(node: &YamlNode) -> Result<RuleKind, FileProblem> {
     };
     let alerting_keys = ["for", "keep_firing_for", "keep_unknown_for", "annotations", EXCEPT_KEY]
         .into_iter()
+        .chain(EPISODE_KEYS)
         .chain(CONDITION_KEYS)
         .chain(LOG_CONDITION_KEYS);
     for key in alerting_keys.filter(|key| *key != "expr") {
@@ -324,7 +418,7 @@ fn read_templates(maps: &[&YamlNode]) -> Result<BTreeMap<String, RuleTemplate>, 
 }
 
 /// The keys of a rule, in the order in which they are usually written.
-pub(super) const RULE_KEYS: [&str; 21] = [
+pub(super) const RULE_KEYS: [&str; 24] = [
     "alert",
     "record",
     LANGUAGE_KEY,
@@ -339,8 +433,11 @@ pub(super) const RULE_KEYS: [&str; 21] = [
     "absence",
     "new_pattern",
     "pattern_anomaly",
+    END_KEY,
+    DEFERRAL_KEY,
     EXCEPT_KEY,
     "for",
+    SHARE_KEY,
     "keep_firing_for",
     "keep_unknown_for",
     LOG_LINES_KEY,

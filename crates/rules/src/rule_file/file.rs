@@ -1,7 +1,9 @@
 //! Reads a file's groups. It goes on after a faulty rule, so that one run shows all that has to be mended.
 
 use super::definition::{LOG_LINES_KEY, NAME_BYTES_MAX, RuleDefinition, RuleKind, read_log_lines};
+use super::episode::{SHARE_KEY, read_share};
 use super::holding::{AlertHolding, HOLDING_KEY};
+use super::shared_definitions::{DEFINITIONS_KEY, SharedDefinitions};
 use crate::labels::{LabelFingerprint, LabelSet};
 use crate::log_rules::language::{FileLanguage, LANGUAGE_KEY, declared_language};
 use crate::yaml::{self, FileProblem, YamlNode};
@@ -94,6 +96,13 @@ impl RuleFile {
         self.rules().any(|rule| rule.needs_form_support)
     }
 
+    /// Returns whether a broker of version 0.1.2 would refuse the file.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn needs_episode_support(&self) -> bool {
+        self.rules().any(|rule| rule.needs_episode_support)
+    }
+
     /// Returns the rules of all groups.
     pub fn rules(&self) -> impl Iterator<Item = &RuleDefinition> {
         self.groups.iter().flat_map(|group| &group.rules).map(|rule| &**rule)
@@ -148,6 +157,8 @@ impl FileReader {
         AlertHolding::read(node)?;
         declared_language(node)?;
         read_log_lines(node)?;
+        read_share(node)?;
+        node.optional("keep_firing_for", YamlNode::duration_ms)?;
         let name = node.required("name")?.string()?;
         if !(1..=NAME_BYTES_MAX).contains(&name.len()) {
             return Err(
@@ -188,8 +199,15 @@ impl FileReader {
         language: &FileLanguage<'_>,
         group: &mut RuleGroup,
     ) -> Result<(), FileProblem> {
+        let definitions = match SharedDefinitions::read(group_node) {
+            Ok(definitions) => definitions,
+            Err(problem) => return self.note(problem),
+        };
+        self.text_bytes += definitions.text_bytes();
+        self.check_size(group_node)?;
+
         for node in group_node.list("rules")? {
-            let mut rule = match RuleDefinition::read(node, group_node, language) {
+            let mut rule = match RuleDefinition::read(node, group_node, &definitions, language) {
                 Ok(rule) => rule,
                 Err(problem) => {
                     self.note(problem)?;
@@ -208,14 +226,10 @@ impl FileReader {
             // Aliases and a group's labels make the rules larger than their file.
             let texts = rule.labels.0.iter().chain(&rule.annotations.0);
             self.text_bytes += rule.expression.len()
+                + rule.end.as_ref().map_or(0, |end| end.query.len())
                 + texts.map(|(name, text)| name.len() + text.len()).sum::<usize>();
             self.rule_count += 1;
-            if RULES_MAX < self.rule_count || 2 * FILE_BYTES_MAX < self.text_bytes {
-                let mebibytes = (2 * FILE_BYTES_MAX) >> 20;
-                return Err(node.problem(format!(
-                    "a file can have at most {RULES_MAX} rules and {mebibytes} MiB of text; split it"
-                )));
-            }
+            self.check_size(node)?;
 
             // A value that only chooses between fixed texts makes few alerts, and needs no warning.
             let prints_value = |text: &String| text.contains("$value") && !text.contains("if ");
@@ -224,6 +238,16 @@ impl FileReader {
             }
             rule.id = self.identify(&rule, group);
             group.rules.push(Arc::new(rule));
+        }
+        Ok(())
+    }
+
+    fn check_size(&self, node: &YamlNode) -> Result<(), FileProblem> {
+        if RULES_MAX < self.rule_count || 2 * FILE_BYTES_MAX < self.text_bytes {
+            let mebibytes = (2 * FILE_BYTES_MAX) >> 20;
+            return Err(node.problem(format!(
+                "a file can have at most {RULES_MAX} rules and {mebibytes} MiB of text; split it"
+            )));
         }
         Ok(())
     }
@@ -281,11 +305,14 @@ impl fmt::Display for RuleFileError {
 pub const DEFAULT_INTERVAL_MS: i64 = 15_000;
 /// The size of the largest rule file.
 pub const FILE_BYTES_MAX: usize = 16 << 20;
-const GROUP_KEYS: [&str; 9] = [
+const GROUP_KEYS: [&str; 12] = [
     "name",
     "interval",
     "limit",
     "query_offset",
+    DEFINITIONS_KEY,
+    SHARE_KEY,
+    "keep_firing_for",
     HOLDING_KEY,
     LANGUAGE_KEY,
     LOG_LINES_KEY,

@@ -3,18 +3,21 @@
 mod analysis;
 mod definition;
 mod dependencies;
+mod episode;
 mod file;
 mod form;
 mod holding;
 mod recording_rules;
 mod resource;
 mod ruler;
+mod shared_definitions;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use analysis::{ALERTS, ChartSubject, ExpressionFacts};
 pub use definition::{RuleDefinition, RuleKind};
 pub use dependencies::{check_together, recording_cycles};
+pub(crate) use episode::AlertDeferral;
 pub use file::{DEFAULT_INTERVAL_MS, FILE_BYTES_MAX, RuleFile, RuleFileError, RuleGroup};
 pub use form::form_to_yaml;
 pub(crate) use holding::AlertHolding;

@@ -1,6 +1,6 @@
 //! The keys `metric` and `where`: what a condition looks at.
 
-use super::condition::parse_expression;
+use super::condition::{parse_expression, quote};
 use crate::matcher::MatcherSet;
 use crate::yaml::{FileProblem, YamlNode};
 use promql_parser::label::{MatchOp, Matcher};
@@ -41,6 +41,12 @@ pub(super) fn narrow(mut expr: Expr, condition: &YamlNode) -> Result<Expr, FileP
     }
     add_matchers(&mut expr, matchers);
     Ok(expr)
+}
+
+/// Returns a selector for the pending and firing alerts of one name, narrowed by the `where` of `node`.
+pub(crate) fn alerts_named(name: &str, node: &YamlNode) -> Result<String, FileProblem> {
+    let all = parse_expression(&format!("ALERTS{{alertname={}}}", quote(name)), node)?;
+    Ok(narrow(all, node)?.to_string())
 }
 
 pub(crate) fn add_matchers(expr: &mut Expr, matchers: Vec<Matcher>) {

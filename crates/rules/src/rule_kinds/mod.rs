@@ -14,4 +14,4 @@ pub(crate) use combination::{
     CONDITION_KEYS, LOG_CONDITION_KEYS, needs_form_support, read_condition,
 };
 pub(crate) use condition::{ThresholdHysteresis, parse_expression};
-pub(crate) use metric::add_matchers;
+pub(crate) use metric::{add_matchers, alerts_named};

@@ -25,6 +25,22 @@ pub struct ActiveAlert {
     pub(super) held_ms: i64,
     pub(super) doubt: Option<AlertDoubt>,
     pub(super) provenance: AlertProvenance,
+    pub(super) breaks: PendingBreaks,
+    /// When it was taken over after a restart or a failover, if it fired then.
+    pub(super) restored_ms: Option<i64>,
+    /// Whether its rule was changed across that restart.
+    pub(super) has_new_rule: bool,
+    /// Whether its rule would give it more labels by now than it began with.
+    pub(super) has_kept_labels: bool,
+}
+
+/// The times in which the condition of a pending alert did not hold.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct PendingBreaks {
+    /// The length of those that are over.
+    past_ms: i64,
+    /// When the present one began.
+    pub(super) since_ms: Option<i64>,
 }
 
 /// Why it is unknown whether an alert holds.
@@ -72,6 +88,48 @@ impl ActiveAlert {
         if self.fired_ms.is_some() { "firing" } else { "pending" }
     }
 
+    pub(super) fn series_labels(&self) -> SeriesLabels {
+        SeriesLabels::from_pairs(self.labels.0.clone())
+    }
+
+    /// Takes over the history of the same alert in the round before. Its condition holds now.
+    pub(super) fn continue_from(&mut self, before: &Self, now_ms: i64) {
+        // A clock that was set back must not keep an alert pending until it has caught up.
+        self.active_ms = before.active_ms.min(now_ms);
+        self.fired_ms = before.fired_ms;
+        self.doubt.clone_from(&before.doubt);
+        self.breaks = PendingBreaks { past_ms: before.breaks.total_ms(now_ms), since_ms: None };
+        self.restored_ms = before.restored_ms;
+        self.has_new_rule = before.has_new_rule;
+    }
+
+    /// Returns how much time counts towards `for`.
+    pub(super) fn held_for_ms(&self, now_ms: i64) -> i64 {
+        now_ms - self.active_ms - self.breaks.total_ms(now_ms)
+    }
+
+    /// Notes that the condition of this pending alert does not hold, and returns whether the alert stays.
+    pub(super) fn outlasts_break(&mut self, rule: &RuleDefinition, now_ms: i64) -> bool {
+        // The time in which an alert was held back is no evidence of a fault.
+        if rule.for_share >= 1.0 || self.doubt.is_some() {
+            return false;
+        }
+        self.breaks.since_ms.get_or_insert(now_ms);
+        let held_ms = self.held_for_ms(now_ms).min(rule.for_ms);
+        let total_ms = held_ms + self.breaks.total_ms(now_ms);
+        held_ms > 0 && held_ms as f64 >= rule.for_share * total_ms as f64
+    }
+
+    /// Returns whether it was restored less than `within_ms` ago.
+    pub(super) fn was_restored_within(&self, within_ms: i64, now_ms: i64) -> bool {
+        self.restored_ms.is_some_and(|at_ms| (0..within_ms).contains(&(now_ms - at_ms)))
+    }
+
+    /// Returns whether a series with further labels may stand for this alert.
+    pub(super) fn may_have_gained_labels(&self, now_ms: i64) -> bool {
+        self.has_kept_labels || self.has_new_rule && self.was_restored_within(UPGRADE_MS, now_ms)
+    }
+
     pub(super) fn mark_unknown(&mut self, cause: DoubtCause, reason: String, now_ms: i64) {
         // A new cause has its own time: a host that is back after a day needs a moment to fill a rate's window.
         let before = self.doubt.as_ref();
@@ -116,10 +174,6 @@ impl ActiveAlert {
         settings: &RuleSettings,
     ) -> Option<ReportedAlert> {
         let starts_ms = self.fired_ms?;
-        let mut labels = settings.external_labels.clone();
-        // The alert's own labels come last, so that they win over the external ones.
-        labels.0.extend(self.labels.0.clone());
-
         let origin = RuleOrigin {
             rule_id: rule.id.clone(),
             active_ms: self.active_ms,
@@ -130,7 +184,7 @@ impl ActiveAlert {
             unknown_reason: self.unknown_reason().map(str::to_owned),
         };
         Some(ReportedAlert {
-            labels,
+            labels: settings.routed_labels(&self.labels),
             annotations: self.annotations.clone(),
             starts_ms,
             ends_ms: None,
@@ -141,7 +195,7 @@ impl ActiveAlert {
 
     /// Returns its samples of `ALERTS` and `ALERTS_FOR_STATE`.
     pub(super) fn samples(&self) -> [RecordedSample; 2] {
-        let mut for_state = SeriesLabels::from_pairs(self.labels.0.clone());
+        let mut for_state = self.series_labels();
         let mut state = for_state.clone();
         for_state.set(NAME, ALERTS_FOR_STATE.to_owned());
         state.set(NAME, ALERTS.to_owned());
@@ -155,6 +209,14 @@ impl ActiveAlert {
     }
 }
 
+impl PendingBreaks {
+    fn total_ms(self, now_ms: i64) -> i64 {
+        self.past_ms + self.since_ms.map_or(0, |since_ms| (now_ms - since_ms).max(0))
+    }
+}
+
+/// After a restart, the series of the old version leave a query's look-back and those of the new one arrive.
+const UPGRADE_MS: i64 = 600_000;
 /// The series whose value is the time, in seconds, since which an alert's expression has held.
 pub(super) const ALERTS_FOR_STATE: &str = "ALERTS_FOR_STATE";
 /// Outlasts a restart of an agent, and the time that a broker takes to notice a lost host.

@@ -4,6 +4,7 @@
 //! [outage](super::data_outage), and those just after a restart. The questions are asked only when an alert begins or ends, and each at most once for a rule and round.
 
 use super::active_alert::{ActiveAlert, AlertProvenance, DoubtCause, ENDED_SERIES_MS};
+use super::end_evidence::{EndEvidence, EndState};
 use super::round::{EvaluationRound, INSTANCE, SourceLiveness, UP, labels_agree};
 use super::source::RecordedSample;
 use crate::rule_file::{AlertHolding, RuleDefinition};
@@ -16,6 +17,7 @@ pub(super) struct EvidenceGatherer<'a> {
     gap: Option<&'a DataGap>,
     answers: HashMap<String, Result<SeriesIndex, String>>,
     inputs: Option<RecordedInputs>,
+    end: EndEvidence,
 }
 
 /// What the recording rules that a rule reads do with their data.
@@ -37,6 +39,8 @@ pub(super) struct DataGap {
 pub(super) enum AbsenceVerdict {
     /// Its condition has ended.
     Cleared,
+    /// Its data is there, and `ends_when` does not hold.
+    Persists,
     /// Its host was taken out of use.
     Retired,
     Unknown(DoubtCause, String),
@@ -56,7 +60,7 @@ struct SeriesIndex {
 
 impl<'a> EvidenceGatherer<'a> {
     pub(super) fn new(rule: &'a RuleDefinition, gap: Option<&'a DataGap>) -> Self {
-        Self { rule, gap, answers: HashMap::new(), inputs: None }
+        Self { rule, gap, answers: HashMap::new(), inputs: None, end: EndEvidence::default() }
     }
 
     /// Returns why an alert that is due to fire must wait, if it may be only an effect of missing data.
@@ -149,6 +153,28 @@ impl<'a> EvidenceGatherer<'a> {
         alert: &ActiveAlert,
         round: &mut EvaluationRound<'_>,
     ) -> AbsenceVerdict {
+        // However short a restart was, a rate or a count over its gap is too small.
+        let spans_restart = !round.ignores_missing_data()
+            && alert.was_restored_within(self.rule.facts.short_reach_ms, round.now_ms);
+        match self.judge_data(alert, round) {
+            AbsenceVerdict::Cleared if spans_restart => AbsenceVerdict::Unknown(
+                DoubtCause::Outage,
+                "its range includes a restart or a failover".to_owned(),
+            ),
+            verdict => verdict,
+        }
+    }
+
+    /// Returns why `ends_when` has failed in this round.
+    pub(super) fn end_error(&self) -> Option<String> {
+        self.end.error()
+    }
+
+    fn judge_data(
+        &mut self,
+        alert: &ActiveAlert,
+        round: &mut EvaluationRound<'_>,
+    ) -> AbsenceVerdict {
         if let Some(reason) = round.outage_reason(self.rule) {
             return AbsenceVerdict::Unknown(DoubtCause::Outage, reason);
         }
@@ -164,10 +190,22 @@ impl<'a> EvidenceGatherer<'a> {
 
         let is_complete = self.gap.is_none() && alert.provenance != AlertProvenance::Restored;
         let verdict = match round.follows_prometheus(self.rule) {
-            true if is_complete || round.ignores_missing_data() => Ok(AbsenceVerdict::Cleared),
+            true if is_complete || round.ignores_missing_data() => {
+                self.end.state_of(self.rule, alert, round).map(|state| match state {
+                    Some(EndState::NotSeen) => AbsenceVerdict::Persists,
+                    Some(EndState::Seen | EndState::NoData) | None => AbsenceVerdict::Cleared,
+                })
+            }
             true => self.judge_incomplete(alert, round),
             false => self.try_to_judge(alert, round),
         };
+
+        if verdict.is_err()
+            && let Some(why) = self.end_error()
+        {
+            let reason = format!("rule evaluation failed: {why}");
+            return AbsenceVerdict::Unknown(DoubtCause::Outage, reason);
+        }
 
         // Without its filters an expression can be too large or ambiguous for good, so this wait is short.
         let verdict = verdict.unwrap_or_else(|why| {
@@ -264,6 +302,13 @@ impl<'a> EvidenceGatherer<'a> {
     ) -> Result<AbsenceVerdict, String> {
         use AbsenceVerdict::{Cleared, Unknown};
         let (rule, gap, instance) = (self.rule, self.gap, alert.series.value(INSTANCE));
+        match self.end.state_of(rule, alert, round)? {
+            Some(EndState::Seen) => return Ok(Cleared),
+            Some(EndState::NotSeen) => return Ok(AbsenceVerdict::Persists),
+            Some(EndState::NoData) | None => {}
+        }
+        let no_end = || Unknown(DoubtCause::EndedSeries, NO_END.to_owned());
+
         // The new expression may never yield the old labels, so their absence is no sign of missing data.
         if alert.provenance == AlertProvenance::Edited {
             return Ok(Cleared);
@@ -276,12 +321,16 @@ impl<'a> EvidenceGatherer<'a> {
                 && rule.facts.first_selector.is_some();
             return Ok(match liveness {
                 SourceLiveness::HostDown => Unknown(DoubtCause::Outage, lost(instance)),
+                _ if rule.end.is_some() => no_end(),
                 _ if is_early => Unknown(DoubtCause::EndedSeries, SERIES_GONE.to_owned()),
                 _ => Cleared,
             });
         };
         let (present, series) = (self.ask(query, round)?, alert.series.without_name());
         if present.contains(&series) {
+            if rule.end.is_some() {
+                return Ok(no_end());
+            }
             // Data that was missing may have arrived only after the rule's own query.
             let was_missing =
                 alert.doubt.is_some() || alert.provenance == AlertProvenance::Restored;
@@ -410,9 +459,7 @@ impl<'a> EvidenceGatherer<'a> {
 
 impl SeriesIndex {
     fn new(samples: Vec<RecordedSample>, rule: &RuleDefinition) -> Self {
-        let erased = rule.labels.0.iter().filter(|(_, template)| template.is_empty());
-        let erased_names = erased.map(|(name, _)| name.clone()).collect();
-        let mut index = Self { erased_names, ..Self::default() };
+        let mut index = Self { erased_names: rule.erased_label_names(), ..Self::default() };
         for RecordedSample { mut labels, value } in samples {
             let largest =
                 index.largest_by_instance.entry(labels.value(INSTANCE).to_owned()).or_insert(value);
@@ -445,6 +492,7 @@ fn lost(instance: &str) -> String {
 
 pub(super) const RETIRED: &str = "its host was retired";
 const RESTARTED: &str = "no data has arrived since the restart";
+const NO_END: &str = "`ends_when` has no series with its labels";
 const SERIES_GONE: &str = "its series has disappeared";
 /// A query's look-back. After it, no sample from before an outage is taken for a current one.
 const SETTLE_MS: i64 = 300_000;

@@ -1,10 +1,11 @@
 //! Evaluates the rules of a group in their order, and records their samples in as few writes as possible.
 
 use super::active_alert::ALERTS_FOR_STATE;
-use super::round::EvaluationRound;
+use super::round::{EvaluationRound, INSTANCE, UP};
 use super::rule::RuleState;
 use super::source::{RecordedSample, RuleDataSource, RuleSettings};
 use crate::alert::ReportedAlert;
+use crate::labels::LabelSet;
 use crate::rule_file::{ALERTS, RuleGroup, RuleKind};
 use std::collections::BTreeSet;
 
@@ -56,6 +57,15 @@ impl RuleGroupState {
             .collect()
     }
 
+    /// Returns the hosts that a rule about lost hosts has an alert for, each with the labels of that alert.
+    #[doc(hidden)]
+    pub fn lost_instances(&self) -> impl Iterator<Item = (&str, LabelSet)> {
+        let rules = self.rules.iter().filter(|rule| rule.definition.reads(UP));
+        rules
+            .flat_map(RuleState::alerts)
+            .map(|alert| (alert.series.value(INSTANCE), self.settings.routed_labels(&alert.labels)))
+    }
+
     /// Keeps a step of the wall clock from counting as time that has passed.
     #[doc(hidden)]
     pub fn follow_clock_step(&mut self, step_ms: i64) {
@@ -77,8 +87,7 @@ impl RuleGroupState {
         let mut batch = SampleBatch::default();
         for (index, rule) in self.group.rules.iter().enumerate() {
             // A rule sees what the rules before it have recorded in the same round.
-            let reads_batch =
-                rule.facts.reads_any_metric || !batch.metrics.is_disjoint(&rule.facts.metrics);
+            let reads_batch = rule.depends_on(&batch.metrics);
             if reads_batch || rule.has_template_queries || BATCH_SAMPLES_MAX <= batch.samples.len()
             {
                 std::mem::take(&mut batch).record(&mut self.rules, &mut round);

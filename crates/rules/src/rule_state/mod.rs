@@ -7,6 +7,9 @@
 //!                                                └───────── in the result again ────┘
 //! ```
 //!
+//! With `for_share`, a pending alert outlasts short breaks. With `ends_when`, a firing one that is not in the result
+//! stays until that is seen.
+//!
 //! A rule in Prometheus' format follows its result, unless that is known to be incomplete. Only a rule that holds
 //! its alerts also asks whether a host is lost or a series has vanished.
 //!
@@ -14,7 +17,11 @@
 //! code. It calls `new`, perhaps `InheritedState::distribute`, and then `evaluate` once an interval.
 
 mod active_alert;
+mod admission;
 mod data_outage;
+mod end_evidence;
+#[cfg(test)]
+mod episode_tests;
 mod evidence;
 mod group;
 mod restore;
@@ -23,6 +30,7 @@ mod restore_tests;
 mod round;
 mod rule;
 mod source;
+mod subset_index;
 #[cfg(test)]
 mod tests;
 

@@ -6,7 +6,8 @@ use super::group::RuleGroupState;
 use super::rule::{RESOLUTION, RuleState, stale_marker};
 use super::source::{RecordedSample, RuleDataSource, RuleSettings};
 use crate::alert::ReportedAlert;
-use crate::labels::{ALERT_NAME, LabelSet};
+use crate::default_rules::DEFAULT_RULES_NAME;
+use crate::labels::ALERT_NAME;
 use crate::rule_file::{RuleDefinition, RuleKind};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -27,6 +28,13 @@ struct InheritedAlert {
     report: Option<ReportedAlert>,
     /// How long it had been pending when the rules stopped, if that is longer ago than a query looks back.
     interrupted_after_ms: Option<i64>,
+}
+
+/// A rule that may take alerts over.
+struct HeirRule<'a> {
+    rule: &'a mut RuleState,
+    settings: &'a RuleSettings,
+    is_default: bool,
 }
 
 impl InheritedState {
@@ -68,18 +76,20 @@ impl InheritedState {
         now_ms: i64,
         source: &mut dyn RuleDataSource,
     ) -> Vec<ReportedAlert> {
-        let mut by_name = HashMap::<String, Vec<(&mut RuleState, &RuleSettings)>>::new();
-        for RuleGroupState { rules, settings, .. } in groups {
+        let mut by_name = HashMap::<String, Vec<HeirRule<'_>>>::new();
+        for RuleGroupState { rules, settings, group } in groups {
+            let is_default = group.file == DEFAULT_RULES_NAME;
             for rule in rules {
-                by_name.entry(rule.definition.name.clone()).or_default().push((rule, settings));
+                let namesakes = by_name.entry(rule.definition.name.clone()).or_default();
+                namesakes.push(HeirRule { rule, settings, is_default });
             }
         }
 
         let mut ended_series = BTreeSet::new();
         for old in self.rules {
             let mut namesakes = by_name.get_mut(&old.definition.name).into_iter().flatten();
-            match namesakes.find(|(rule, _)| rule.definition.id == old.definition.id) {
-                Some((rule, _)) => (rule.written, rule.gap) = (old.written, old.gap),
+            match namesakes.find(|heir| heir.rule.definition.id == old.definition.id) {
+                Some(heir) => (heir.rule.written, heir.rule.gap) = (old.written, old.gap),
                 None => ended_series.extend(old.written.iter().cloned()),
             }
         }
@@ -89,10 +99,9 @@ impl InheritedState {
             // A rule that has moved to another file or group has a new id, and is known by name and labels.
             let namesakes =
                 by_name.get_mut(inherited.alert.labels.value(ALERT_NAME)).into_iter().flatten();
-            let fitting = namesakes
-                .filter(|(rule, _)| could_raise(&rule.definition, &inherited.alert.labels));
-            let heir = fitting.min_by_key(|(rule, _)| rule.definition.id != inherited.rule_id);
-            let Some((rule, settings)) = heir else {
+            let fitting = namesakes.filter(|heir| heir.could_continue(&inherited.alert));
+            let heir = fitting.min_by_key(|heir| heir.rule.definition.id != inherited.rule_id);
+            let Some(HeirRule { rule, settings, is_default }) = heir else {
                 ended.extend(inherited.report.map(|report| end(report, now_ms)));
                 continue;
             };
@@ -102,7 +111,7 @@ impl InheritedState {
             }
 
             // With other external labels it is another alert to routing, and the old one has to end there.
-            inherited.adapt(&rule.definition);
+            inherited.adapt(&rule.definition, *is_default);
             let labels =
                 inherited.alert.report(&rule.definition, settings).map(|report| report.labels);
             let outdated =
@@ -140,6 +149,7 @@ impl InheritedAlert {
             fired_ms: Some(report.starts_ms),
             held_ms: report.starts_ms,
             provenance: AlertProvenance::Restored,
+            restored_ms: Some(now_ms),
             ..ActiveAlert::default()
         };
         if let Some(reason) = origin.unknown_reason {
@@ -181,13 +191,30 @@ impl InheritedAlert {
         GRACE_MS <= rule.for_ms
     }
 
-    fn adapt(&mut self, rule: &RuleDefinition) {
+    fn adapt(&mut self, rule: &RuleDefinition, is_default: bool) {
         let Some(origin) = self.report.as_ref().and_then(|report| report.origin.as_ref()) else {
             return;
         };
-        // The chart's expression leaves out the threshold, whose change keeps the series the same.
-        if origin.chart_expression != rule.chart_expression {
+        // The chart's expression leaves out the threshold, whose change keeps the series the same. So does a new
+        // version of a default rule.
+        if !is_default && origin.chart_expression != rule.chart_expression {
             self.alert.provenance = AlertProvenance::Edited;
+        }
+
+        if self.alert.provenance != AlertProvenance::Evaluated && self.alert.restored_ms.is_some() {
+            self.alert.has_new_rule |= origin.chart_expression != rule.chart_expression;
+
+            // A template may expand to nothing, so only the labels of the series and the fixed ones are certain.
+            let of_series = origin
+                .series
+                .0
+                .keys()
+                .filter(|name| *name != NAME && !rule.labels.0.contains_key(*name));
+            let fixed =
+                rule.labels.0.iter().filter(|(_, text)| !text.is_empty() && !text.contains("{{"));
+            let mut names = of_series.chain(fixed.map(|(name, _)| name));
+            self.alert.has_kept_labels |=
+                names.any(|name| self.alert.labels.value(name).is_empty());
         }
 
         // What comes neither from the series nor from the rule is an external label.
@@ -197,10 +224,23 @@ impl InheritedAlert {
     }
 }
 
-fn could_raise(rule: &RuleDefinition, labels: &LabelSet) -> bool {
-    let mut fixed =
-        rule.labels.0.iter().filter(|(name, value)| *name != ALERT_NAME && !value.contains("{{"));
-    rule.kind == RuleKind::Alerting && fixed.all(|(name, value)| labels.value(name) == value)
+impl HeirRule<'_> {
+    fn could_continue(&self, alert: &ActiveAlert) -> bool {
+        // An upgrade may have given a default rule another label.
+        let may_lack_labels = self.is_default && alert.restored_ms.is_some();
+        let fits = |(name, wanted): (&String, &String)| {
+            let value = alert.labels.value(name);
+            value == wanted || may_lack_labels && value.is_empty()
+        };
+
+        let rule = &self.rule.definition;
+        let mut fixed = rule
+            .labels
+            .0
+            .iter()
+            .filter(|(name, value)| *name != ALERT_NAME && !value.contains("{{"));
+        rule.kind == RuleKind::Alerting && fixed.all(fits)
+    }
 }
 
 fn end(mut report: ReportedAlert, now_ms: i64) -> ReportedAlert {

@@ -1,8 +1,9 @@
 //! One evaluation of one rule: from its query's result to changed alerts and samples to record.
 
-use super::active_alert::{ActiveAlert, DoubtCause};
+use super::active_alert::{ActiveAlert, AlertProvenance, DoubtCause, PendingBreaks};
+use super::admission::admit;
 use super::evidence::{AbsenceVerdict, DataGap, EvidenceGatherer, RETIRED, has_host_returned};
-use super::round::{EvaluationRound, INSTANCE, UP};
+use super::round::EvaluationRound;
 use super::source::RecordedSample;
 use crate::default_rules::is_heartbeat;
 use crate::labels::{ALERT_NAME, LabelFingerprint, LabelSet};
@@ -56,12 +57,6 @@ impl RuleState {
         self.gap.as_ref().map(|gap| gap.reason.as_str())
     }
 
-    /// Returns the hosts that this rule has an alert about, if it is a rule about lost hosts.
-    pub fn lost_instances(&self) -> impl Iterator<Item = &str> {
-        let alerts = self.definition.reads(UP).then(|| self.alerts());
-        alerts.into_iter().flatten().map(|alert| alert.series.value(INSTANCE))
-    }
-
     /// Moves the times from which `for` and `keep_firing_for` count.
     pub(super) fn follow_clock_step(&mut self, step_ms: i64) {
         for alert in Arc::make_mut(&mut self.alerts).values_mut() {
@@ -69,6 +64,9 @@ impl RuleState {
                 alert.active_ms = alert.active_ms.saturating_add(step_ms);
             }
             alert.cleared_ms = alert.cleared_ms.map(|at_ms| at_ms.saturating_add(step_ms));
+            alert.restored_ms = alert.restored_ms.map(|at_ms| at_ms.saturating_add(step_ms));
+            alert.breaks.since_ms =
+                alert.breaks.since_ms.map(|at_ms| at_ms.saturating_add(step_ms));
         }
     }
 
@@ -84,7 +82,9 @@ impl RuleState {
         let holding = result.and_then(|samples| self.expand(samples, round));
         self.last_error = holding.as_ref().err().cloned();
         // A failed rule moves its alerts on too, so that they are marked as unknown.
-        self.advance(holding.unwrap_or_default(), round);
+        let mut alerts = holding.unwrap_or_default();
+        admit(&self.definition, &self.alerts, &mut alerts, round);
+        self.advance(alerts, round);
 
         // A group that runs ten times a second need not write to the disk as often. In Prometheus it does.
         let is_fresh =
@@ -200,17 +200,16 @@ impl RuleState {
 
         for (key, alert) in &mut alerts {
             if let Some(before) = self.alerts.get(key) {
-                // A clock that was set back must not keep an alert pending until it has caught up.
-                alert.active_ms = before.active_ms.min(now_ms);
-                (alert.fired_ms, alert.doubt) = (before.fired_ms, before.doubt.clone());
+                alert.continue_from(before, now_ms);
             }
 
             // The time without a host does not count towards `for`.
             if alert.fired_ms.is_none() && has_host_returned(alert, round) {
                 alert.active_ms = now_ms;
+                alert.breaks = PendingBreaks::default();
             }
 
-            let is_due = alert.fired_ms.is_none() && rule.for_ms <= now_ms - alert.active_ms;
+            let is_due = alert.fired_ms.is_none() && rule.for_ms <= alert.held_for_ms(now_ms);
             match is_due.then(|| evidence.reason_to_wait(alert, round)) {
                 Some(Some(reason)) => alert.mark_unknown(DoubtCause::Outage, reason, now_ms),
                 Some(None) => (alert.fired_ms, alert.doubt) = (Some(now_ms), None),
@@ -256,6 +255,9 @@ impl RuleState {
             }
         }
         self.alerts = Arc::new(alerts);
+        if let Some(why) = evidence.end_error() {
+            self.last_error = Some(why);
+        }
     }
 
     /// Updates an alert that is not in the result, and returns whether it stays.
@@ -281,11 +283,11 @@ impl RuleState {
                 DoubtCause::Outage,
                 format!("rule evaluation failed: {why}"),
             ),
-            // `for` asks that the condition holds without a break, so only an incomplete answer excuses one.
+            // An incomplete answer is no break in the condition.
             None if alert.fired_ms.is_none() => match evidence.reason_to_stay_pending(alert, round)
             {
                 Some(reason) => AbsenceVerdict::Unknown(DoubtCause::Outage, reason),
-                None => return false,
+                None => return alert.outlasts_break(&self.definition, round.now_ms),
             },
             None => evidence.judge_absence(alert, round),
         };
@@ -301,6 +303,13 @@ impl RuleState {
                 let cleared_ms =
                     alert.cleared_ms.map_or(now_ms, |cleared_ms| cleared_ms.min(now_ms));
                 is_kept(*alert.cleared_ms.insert(cleared_ms))
+            }
+            AbsenceVerdict::Persists => {
+                alert.doubt = None;
+                alert.cleared_ms = None;
+                alert.held_ms = now_ms;
+                alert.provenance = AlertProvenance::Evaluated;
+                true
             }
             AbsenceVerdict::Retired => {
                 alert.mark_unknown(DoubtCause::EndedSeries, RETIRED.to_owned(), now_ms);

@@ -44,6 +44,12 @@ pub trait RuleDataSource {
         true
     }
 
+    /// Returns whether an alert with these labels is silenced, and the other alerts about its subject are not.
+    #[doc(hidden)]
+    fn is_silenced_alone(&mut self, _labels: &LabelSet) -> bool {
+        false
+    }
+
     /// Returns the recording rules in force, if they are known.
     #[doc(hidden)]
     fn recording_rules(&mut self) -> Option<&RecordingRules> {
@@ -93,6 +99,16 @@ pub enum MissingDataPolicy {
     Unknown,
     /// It ends, as in Prometheus, whatever its rule says.
     Resolve,
+}
+
+impl RuleSettings {
+    /// Returns the labels by which routing knows an alert.
+    pub(super) fn routed_labels(&self, own: &LabelSet) -> LabelSet {
+        let mut labels = self.external_labels.clone();
+        // The alert's own labels come last, so that they win over the external ones.
+        labels.0.extend(own.0.clone());
+        labels
+    }
 }
 
 impl QueryAnswer {

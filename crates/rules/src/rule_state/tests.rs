@@ -5,24 +5,25 @@ use super::{
     RuleGroupState, RuleSettings,
 };
 use crate::alert::ReportedAlert;
+use crate::labels::LabelSet;
 use crate::rule_file::{RecordingRules, RuleFile};
 use expect_test::expect;
 use strobe_promql::SeriesLabels;
 
 /// Answers from a script such as `x > 9: a=10 b=12; up: a=1`, in which `a` and `b` are instances. The words
-/// `late`, `fails`, `partial`, `full`, `retired` and `untold` describe the circumstances.
+/// `late`, `fails`, `partial`, `full`, `retired`, `untold` and `silenced` describe the circumstances. `a+` has a further label.
 #[derive(Default)]
-struct ScriptedSource {
+pub(super) struct ScriptedSource {
     script: String,
-    log: String,
+    pub(super) log: String,
     for_states: Vec<RecordedSample>,
     recording_rules: RecordingRules,
     outages: Vec<DataOutage>,
 }
 
-struct AlertStory {
-    state: RuleGroupState,
-    source: ScriptedSource,
+pub(super) struct AlertStory {
+    pub(super) state: RuleGroupState,
+    pub(super) source: ScriptedSource,
 }
 
 impl RuleDataSource for ScriptedSource {
@@ -33,7 +34,7 @@ impl RuleDataSource for ScriptedSource {
             self.script = rest.to_owned();
             return Ok(QueryAnswer::default());
         }
-        if self.script.contains("fails") {
+        if self.script.contains("fails") || self.script.contains(&format!("{expression} errs")) {
             return Err("timeout".to_owned());
         }
 
@@ -43,7 +44,7 @@ impl RuleDataSource for ScriptedSource {
             .find_map(|part| part.strip_prefix(expression)?.strip_prefix(": "));
         let pairs = answer.unwrap_or_default().split(' ').filter_map(|pair| pair.split_once('='));
         let samples = pairs.map(|(instance, value)| RecordedSample {
-            labels: SeriesLabels::from_pairs([("instance".to_owned(), instance.to_owned())]),
+            labels: labels_of(instance),
             value: value.parse().unwrap(),
         });
         let samples = if expression == "ALERTS_FOR_STATE" {
@@ -76,6 +77,10 @@ impl RuleDataSource for ScriptedSource {
         !self.script.contains("untold")
     }
 
+    fn is_silenced_alone(&mut self, _: &LabelSet) -> bool {
+        self.script.contains("silenced")
+    }
+
     fn recording_rules(&mut self) -> Option<&RecordingRules> {
         Some(&self.recording_rules)
     }
@@ -86,7 +91,7 @@ impl RuleDataSource for ScriptedSource {
 }
 
 impl AlertStory {
-    fn of_group(group: &str) -> Self {
+    pub(super) fn of_group(group: &str) -> Self {
         let mut file = RuleFile::parse("f", format!("groups: [{{{group}}}]").as_bytes()).unwrap();
         let settings = RuleSettings {
             external_labels: [("site", "north")].into_iter().collect(),
@@ -100,25 +105,29 @@ impl AlertStory {
     }
 
     /// Begins with a rule that holds its alerts.
-    fn new(rule: &str) -> Self {
+    pub(super) fn new(rule: &str) -> Self {
         Self::of_group(&format!("name: g, keep_unknown_for: auto, rules: [{{alert: A, {rule}}}]"))
     }
 
-    fn prometheus(rule: &str) -> Self {
+    pub(super) fn prometheus(rule: &str) -> Self {
         Self::of_group(&format!("name: g, rules: [{{alert: A, {rule}}}]"))
     }
 
     /// Begins with the alert of `x > 9` firing for the host `a`.
-    fn firing(keys: &str) -> Self {
+    pub(super) fn firing(keys: &str) -> Self {
         let mut story = Self::new(&format!("expr: x > 9, {keys}"));
         story.step(0, "x > 9: a=10", "a fires");
         story
     }
 
     #[track_caller]
-    fn step(&mut self, second: i64, script: &str, wanted: &str) {
+    pub(super) fn step(&mut self, second: i64, script: &str, wanted: &str) {
+        assert_eq!(self.changes(second, script), wanted);
+    }
+
+    pub(super) fn changes(&mut self, second: i64, script: &str) -> String {
         self.source.script = script.to_owned();
-        assert_eq!(describe(&self.state.evaluate(second * 1000, &mut self.source)), wanted);
+        describe(&self.state.evaluate(second * 1000, &mut self.source))
     }
 
     fn set_outage(&mut self, length_s: i64, ended_ago_s: i64) {
@@ -126,7 +135,7 @@ impl AlertStory {
         self.source.outages = vec![DataOutage { reason: "full".into(), length_ms, ended_ago_ms }];
     }
 
-    fn take_over(&mut self, inherited: InheritedState) -> String {
+    pub(super) fn take_over(&mut self, inherited: InheritedState) -> String {
         describe(&inherited.distribute(std::slice::from_mut(&mut self.state), 0, &mut self.source))
     }
 
@@ -135,6 +144,15 @@ impl AlertStory {
         inherited.add_group(&std::mem::replace(self, next).state);
         self.take_over(inherited)
     }
+}
+
+fn labels_of(instance: &str) -> SeriesLabels {
+    let mut labels = SeriesLabels::default();
+    labels.set("instance", instance.trim_end_matches('+').to_owned());
+    if instance.ends_with('+') {
+        labels.set("team", "shop".to_owned());
+    }
+    labels
 }
 
 fn describe(alerts: &[ReportedAlert]) -> String {

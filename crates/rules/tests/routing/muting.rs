@@ -142,3 +142,27 @@ fn intervals_end_at_the_right_moment() {
         assert!(config.describe(end_ms).contains("t: does not apply now"), "{pattern}");
     }
 }
+
+#[test]
+fn only_a_silence_that_names_an_alert_releases_those_that_wait_behind_it() {
+    for (matchers, is_alone) in [
+        (&["alertname=HostLost,instance=web"][..], true),
+        (&["severity=critical"], true),
+        (&["instance=web,job=node"], true),
+        (&["alertname=HostLost,instance=db"], false),
+        (&["instance=web"], false),
+        (&["alertname=HostLost", "instance=web"], false),
+    ] {
+        let mut world = TestWorld::new(ONE_GROUP);
+        for matcher in matchers {
+            world.silence(matcher, "1h");
+        }
+        let alert = labels("HostLost instance=web job=node severity=critical");
+        assert_eq!(
+            world.until("1m").dispatcher.is_silenced_alone(&alert),
+            is_alone,
+            "{matchers:?}"
+        );
+        assert!(!world.until("2h").dispatcher.is_silenced_alone(&alert));
+    }
+}

@@ -35,6 +35,7 @@ pub(crate) fn start(parts: &BrokerParts, services: &AlertingServices) -> Result<
         restarted_at: (parts.logs.stats().entries > 0).then(monotonic),
         writes: Arc::clone(&services.writes),
         rules: Arc::clone(&services.rules),
+        alerts: Arc::clone(&services.alerts),
         plane: Arc::clone(&parts.plane),
         registry: parts.registry.clone(),
         peers: Arc::clone(&services.alert_peers),

@@ -1,5 +1,6 @@
 //! Answers the queries of one round of a group from the cluster's stores, and writes what it records.
 
+use crate::alerting::alert_service::AlertService;
 use crate::alerting::peer_service::AlertPeerService;
 use crate::alerting::rule_service::RuleService;
 use crate::alerting::rules::rule_set::RuleSet;
@@ -17,11 +18,10 @@ use std::time::{Duration, Instant};
 use strobe_cluster::kinds::targets;
 use strobe_logql::LogEngine;
 use strobe_promql::{CallerHandle, LabelScope, NAME, QueryError, StandingAnswer, StandingQuery};
+use strobe_rules::labels::LabelSet;
 use strobe_rules::log_rules::{KeywordWatch, query_logs};
 use strobe_rules::rule_file::{RecordingRules, RuleDefinition};
-use strobe_rules::rule_state::{
-    DataOutage, QueryAnswer, RecordedSample, RuleDataSource, RuleState,
-};
+use strobe_rules::rule_state::{DataOutage, QueryAnswer, RecordedSample, RuleDataSource};
 use strobe_store::RemoteSeries;
 use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, LABELS_MAX};
 use strobe_wire::schema::Labels;
@@ -35,6 +35,7 @@ pub(super) struct RuleEnvironment {
     pub(super) restarted_at: Option<Instant>,
     pub(super) writes: Arc<WriteService>,
     pub(super) rules: Arc<RuleService>,
+    pub(super) alerts: Arc<AlertService>,
     pub(super) plane: Arc<PlaneHandle>,
     pub(super) registry: HostRegistry,
     pub(super) peers: Arc<AlertPeerService>,
@@ -215,10 +216,16 @@ impl RuleDataSource for BrokerDataSource<'_> {
     fn is_loss_reported(&mut self, instance: &str) -> bool {
         let collect = || {
             let published = self.environment.rules.snapshot();
-            let rules = published.groups.values().flat_map(|group| group.state.rules());
-            rules.flat_map(RuleState::lost_instances).map(str::to_owned).collect()
+            let lost = published.groups.values().flat_map(|group| group.state.lost_instances());
+            lost.filter(|(_, labels)| !self.environment.alerts.is_silenced_alone(labels))
+                .map(|(instance, _)| instance.to_owned())
+                .collect()
         };
         self.reported_lost.get_or_insert_with(collect).contains(instance)
+    }
+
+    fn is_silenced_alone(&mut self, labels: &LabelSet) -> bool {
+        self.environment.alerts.is_silenced_alone(labels)
     }
 
     fn recording_rules(&mut self) -> Option<&RecordingRules> {

@@ -116,6 +116,12 @@ function RuleDetails({ rule, group: { file, editable }, groups }: RuleProps) {
         <summary>Expression</summary>
         <pre>{rule.expression}</pre>
       </details>
+      {"ends_when" in rule.form && (
+        <details open={!rule.meaning}>
+          <summary>Ends when</summary>
+          <pre>{String(rule.form["ends_when"])}</pre>
+        </details>
+      )}
       <Actions>
         {isEditable && <LinkButton href={alertsLink("edit-rule", { file })}>Edit</LinkButton>}
         {rule.kind === "alerting" && !account().only && (

@@ -1,0 +1,88 @@
+//! The keys that say when an alert begins and ends, beyond its condition: `for_share`, `defers_to` and `ends_when`.
+
+use super::analysis::ExpressionFacts;
+use super::shared_definitions::{DEFINITIONS_KEY, SharedDefinitions};
+use crate::rule_kinds::{alerts_named, parse_expression};
+use crate::yaml::{FileProblem, YamlNode};
+
+/// What has to be seen before a firing alert resolves.
+#[derive(Clone, Debug)]
+pub(crate) struct EndCondition {
+    pub(crate) query: String,
+    pub(crate) facts: ExpressionFacts,
+}
+
+/// Other alerts, during which one of this rule does not begin.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct AlertDeferral {
+    /// Selects them from `ALERTS`.
+    pub(crate) query: String,
+    /// The labels in which the two must agree. One that both lack counts as equal.
+    pub(crate) equal: Vec<String>,
+}
+
+impl EndCondition {
+    pub(super) fn read(
+        rule: &YamlNode,
+        definitions: &SharedDefinitions,
+    ) -> Result<Option<Self>, FileProblem> {
+        rule.optional(END_KEY, |node| {
+            let query = definitions.expand(node.text()?.trim(), node)?;
+            let expr = parse_expression(&query, node)?;
+            let facts = ExpressionFacts::of(&expr);
+            strobe_promql::check_evaluable(expr)
+                .map_err(|why| node.problem(format!("in the expression, {why}")))?;
+            Ok(Self { query, facts })
+        })
+    }
+}
+
+impl AlertDeferral {
+    /// Reads one deferral, or a list of them.
+    pub(super) fn read_all(rule: &YamlNode, own_name: &str) -> Result<Vec<Self>, FileProblem> {
+        let Some(node) = rule.field(DEFERRAL_KEY) else { return Ok(Vec::new()) };
+        let items = if node.is_list() { node.items()? } else { std::slice::from_ref(node) };
+        if items.len() > DEFERRALS_MAX {
+            return Err(node.problem(format!("a rule can defer to {DEFERRALS_MAX} alerts")));
+        }
+        items.iter().map(|item| Self::read(item, own_name)).collect()
+    }
+
+    fn read(node: &YamlNode, own_name: &str) -> Result<Self, FileProblem> {
+        node.check_keys("`defers_to`", &["alert", "where", "equal"])?;
+        let name = node.required("alert")?;
+        if name.text()? == own_name {
+            return Err(name.problem("an alert that defers to itself would never fire"));
+        }
+
+        let equal = match node.field("equal") {
+            Some(names) if names.is_list() => names.texts()?,
+            Some(name) => vec![name.string()?],
+            None => vec!["instance".to_owned()],
+        };
+        Ok(Self { query: alerts_named(name.text()?, node)?, equal })
+    }
+}
+
+/// Reads the key `for_share` of a rule or a group.
+pub(super) fn read_share(node: &YamlNode) -> Result<Option<f64>, FileProblem> {
+    node.optional(SHARE_KEY, |value| {
+        let share = Some(value.number()?).filter(|share| (SHARE_MIN..=1.0).contains(share));
+        share.ok_or_else(|| value.problem(format!("expected a number from {SHARE_MIN} to 1")))
+    })
+}
+
+/// Returns whether a broker of version 0.1.2 would refuse this rule or its group.
+pub(super) fn needs_episode_support(rule: &YamlNode, group: &YamlNode) -> bool {
+    let group_keys = [SHARE_KEY, DEFINITIONS_KEY, "keep_firing_for"];
+    EPISODE_KEYS.iter().any(|key| rule.field(key).is_some())
+        || group_keys.iter().any(|key| group.field(key).is_some())
+}
+
+pub(super) const END_KEY: &str = "ends_when";
+pub(super) const DEFERRAL_KEY: &str = "defers_to";
+pub(super) const SHARE_KEY: &str = "for_share";
+pub(super) const EPISODE_KEYS: [&str; 3] = [END_KEY, DEFERRAL_KEY, SHARE_KEY];
+const DEFERRALS_MAX: usize = 32;
+/// An alert can be pending for `for` divided by its share.
+const SHARE_MIN: f64 = 0.1;
