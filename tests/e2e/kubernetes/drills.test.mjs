@@ -20,8 +20,8 @@ const FIRES_WITHIN_S = {
   JobFailed: 240,
   KubeletUnverified: 360,
 };
-/** The rules keep firing for 2 minutes. */
-const RESOLVES_WITHIN_S = 300;
+/** The rules keep firing for 3 minutes. */
+const RESOLVES_WITHIN_S = 360;
 
 const limits = { memory: "20Mi" };
 const FAILURES = [

@@ -3,33 +3,36 @@
 # the same however far back it looks.
 # With agent.send_interval the last minute may be missing, which lowers a rate. So rates end a minute ago.
 # `keep_unknown_for` makes the alerts of a lost host wait for it, so that it raises only HostLost.
+# A fault that comes and goes is one alert: `for_share` lets it begin, and `keep_firing_for` bridges its breaks.
+# A condition with guards against noise needs `ends_when`, or its alert would resolve as soon as a guard turned false.
 # Templates have no arithmetic. To round a duration, `parseDuration` adds half of its largest unit, and the rest is cut off.
 groups:
   - name: strobe-reachability
     interval: 15s
     keep_unknown_for: auto
+    for_share: 0.5
+    keep_firing_for: 3m
+    definitions:
+      check_down: max by (instance, check) (strobe_check_down)
+      check_labels: max without (job) (strobe_check_info)
+      # A monitor can give its targets a node's name, but they keep their namespace, and so never count as its agent.
+      unverified_node: label_replace(strobe_kubelet_verified{namespace=""} == 0, "node", "$1", "instance", "(.+)")
+      lost_node: label_replace(up{job!~"kubelet|cadvisor|pods", instance!~".*:.*", namespace=""} == 0, "node", "$1", "instance", "(.+)")
+      lost_kubelet: up{job="kubelet", metrics_path=~"/metrics|", namespace=~"kube-system|"} == 0
     rules:
       - alert: HostLost
-        # A reboot is over before this fires, and a host that comes and goes stays one alert.
+        # A reboot is over before this fires.
         # In Kubernetes, one failure takes down several targets. No alert begins for those of a node whose agent is
-        # lost, for cAdvisor while its kubelet is down, or for a pod in a crash loop. KubeletUnverified and
-        # PodsNotWatched report the other targets that are left out. A monitor can give its targets a node's name,
-        # but they keep their namespace, and so never count as its agent.
+        # lost, or for cAdvisor while its kubelet is down. KubeletUnverified and PodsNotWatched report the other targets
+        # that are left out.
         expr: |-
           up{job!="strobe-kubernetes"} == 0
-          unless (up{job=~"kubelet|cadvisor"} and on (node) label_replace(strobe_kubelet_verified{namespace=""} == 0, "node", "$1", "instance", "(.+)"))
-          unless (
-            (
-              up{job=~"kubelet|cadvisor|pods", node!=""}
-                and on (node) label_replace(up{job!~"kubelet|cadvisor|pods", instance!~".*:.*", namespace=""} == 0, "node", "$1", "instance", "(.+)")
-              or (up{job="cadvisor"} or up{job="kubelet", metrics_path=~"/metrics/.+"})
-                and on (cluster, instance) up{job="kubelet", metrics_path=~"/metrics|", namespace=~"kube-system|"} == 0
-              or up{pod!=""} and on (cluster, namespace, pod) ALERTS{alertname="PodCrashLooping"}
-            )
-            unless on (cluster, job, instance, metrics_path) ALERTS{alertname="HostLost", alertstate="firing"}
-          )
+          unless (up{job=~"kubelet|cadvisor"} and on (node) $unverified_node)
+          unless (up{job=~"kubelet|cadvisor|pods", node!=""} and on (node) $lost_node)
+          unless ((up{job="cadvisor"} or up{job="kubelet", metrics_path=~"/metrics/.+"}) and on (cluster, instance) $lost_kubelet)
+        ends_when: up != 0
+        defers_to: {alert: PodCrashLooping, where: ['pod!=""'], equal: [cluster, namespace, pod]}
         for: 2m
-        keep_firing_for: 1m
         labels: {severity: critical}
         annotations:
           summary: >-
@@ -47,14 +50,20 @@ groups:
         # strobe_check_info has the labels of the check and of its host. It is 0 for those that it had before a change.
         expr: |-
           (
-            max without (job) (strobe_check_info) * on (instance, check) group_left (reason) (
-              sgn(topk by (instance, check) (1, timestamp(strobe_check_reason)))
-                * on (instance, check) group_left () max by (instance, check) (strobe_check_down)
-              or on (instance, check) max by (instance, check) (strobe_check_down)
+            $check_labels * on (instance, check) group_left (reason) (
+              sgn(topk by (instance, check) (1, timestamp(strobe_check_reason))) * on (instance, check) group_left () $check_down
+              or on (instance, check) $check_down
             )
             or on (instance, check) max without (job) (strobe_check_down)
           ) == 1
+        # Every attempt of 3 minutes has passed, or the check was paused, removed or given other labels.
+        ends_when: |-
+          $check_down == 0 unless on (instance, check) (strobe_check_up and min_over_time(strobe_check_up[3m]) == 0)
+          or $check_labels == 0
         for: 1m
+        # The broker's verdict covers a check that comes and goes.
+        for_share: 1
+        keep_firing_for: 0s
         labels: {severity: critical, reason: ''}
         annotations:
           summary: '{{ if match "^job:" $labels.check }}The job {{ reReplaceAll "^job:" "" $labels.check }}{{ if ne $labels.check (printf "job:%s" $labels.instance) }} on {{ $labels.instance }}{{ end }}{{ else if eq (reReplaceAll "^https?://([^/:?]+).*" "$1" $labels.check) $labels.instance }}{{ $labels.check }}{{ else }}Check {{ $labels.check }} on {{ $labels.instance }}{{ end }} is failing{{ with $labels.reason }}: {{ . }}{{ end }}'
@@ -65,7 +74,6 @@ groups:
         # The value is the HTTP status, or 0 without one. Strobe's own checks raise CheckFailing instead.
         expr: (probe_success{job!="strobe-check"} == 0) + (probe_http_status_code{job!="strobe-check"} or probe_success{job!="strobe-check"})
         for: 2m
-        keep_firing_for: 1m
         labels: {severity: critical}
         annotations:
           summary: 'The probe of {{ $labels.instance }} is failing: {{ if gt $value 0.0 }}status {{ $value }}{{ else }}no valid response{{ end }}'
@@ -85,20 +93,33 @@ groups:
   - name: strobe-capacity
     interval: 1m
     keep_unknown_for: auto
+    for_share: 0.5
+    keep_firing_for: 3m
+    definitions:
+      local: fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"
+      size: node_filesystem_size_bytes{$local}
+      available: node_filesystem_avail_bytes{$local}
+      # As in df, blocks that are reserved for root are neither used nor available. Some senders drop the free bytes
+      # that tell of them.
+      free_space: $available / ($size - node_filesystem_free_bytes{$local} + $available or $size)
+      free_inodes: node_filesystem_files_free{$local} / node_filesystem_files{$local}
+      read_only: node_filesystem_readonly{$local}
+      mount_error: node_filesystem_device_error{fstype!~"tmpfs|ramfs"}
+      free_run: node_filesystem_avail_bytes{mountpoint="/run"} / node_filesystem_size_bytes{mountpoint="/run"}
+      free_run_inodes: node_filesystem_files_free{mountpoint="/run"} / node_filesystem_files{mountpoint="/run"}
+      conntrack_used: node_nf_conntrack_entries / (node_nf_conntrack_entries_limit > 0)
+      file_handles_used: node_filefd_allocated / node_filefd_maximum
     rules:
       - alert: DiskFullSoon
         # Losing a fifth of the free space in an hour leaves four more hours. It must still be shrinking, which a
-        # finished backup is not. `topk` keeps one of the bind mounts of a device. As in df, blocks that are
-        # reserved for root are neither used nor available; some senders drop the free bytes that tell of them.
+        # finished backup is not. `topk` keeps one of the bind mounts of a device.
         expr: |-
-          node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} / (
-            node_filesystem_size_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} - node_filesystem_free_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"}
-              + node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"}
-            or node_filesystem_size_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"}
-          ) < 0.1
-          and 5 * node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} < 4 * node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} offset 1h
-          and node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} < node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} offset 10m
-          and topk by (instance, device) (1, 0 * node_filesystem_size_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"})
+          $free_space < 0.1 and 5 * $available < 4 * $available offset 1h and $available < $available offset 10m
+          and topk by (instance, device) (1, 0 * $size)
+        # It has room again, or has kept what little it has for an hour.
+        ends_when: |-
+          $free_space >= 0.1
+          or $free_space > 0.02 and $available > 0.95 * $available offset 1h and $available > 0.99 * $available offset 10m
         for: 15m
         keep_firing_for: 30m
         labels: {severity: warning}
@@ -110,16 +131,9 @@ groups:
       - alert: DiskFull
         # One per cent of a large archive is still plenty of room. That exception ends when the threshold is raised.
         expr: |-
-          (
-            (node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} / (
-                node_filesystem_size_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} - node_filesystem_free_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"}
-                  + node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"}
-                or node_filesystem_size_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"}
-              ) < 0.01
-              and node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} * (0.01 <= bool 1 / 100) < 5e9)
-            or node_filesystem_files_free{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} / node_filesystem_files{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} < 0.01
-          )
-          and topk by (instance, device) (1, node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} == 0)
+          ($free_space < 0.01 and $available * (0.01 <= bool 1 / 100) < 5e9 or $free_inodes < 0.01)
+          and topk by (instance, device) (1, $read_only == 0)
+        ends_when: ($free_space >= 0.01 + 1 / 100 or $available * (0.01 <= bool 1 / 100) >= 10e9) unless $free_inodes < 0.02
         for: 3m
         keep_firing_for: 15m
         labels: {severity: critical}
@@ -129,31 +143,72 @@ groups:
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=DiskFull'
 
       - alert: FilesystemReadOnly
-        # A change counts, so mounts that are read-only by design stay quiet, also if an update has opened
-        # them for a moment. The alert then holds itself until the mount is writable. A host that was off is
-        # compared with earlier times, a new one with its last minutes, and an agent knows from fstab what was meant.
+        # A change counts, so mounts that are read-only by design stay quiet, also if an update has opened them for a
+        # moment. A host that was off is compared with earlier times, and a new one with its last minutes. An agent knows
+        # from fstab what was meant, and a mount that has had this alert is not read-only by design.
         expr: |-
           topk by (instance, device) (1,
-            node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} == 1
-            and on (instance, device, mountpoint) (
+            $read_only == 1 and on (instance, device, mountpoint) (
               (
-                node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} offset 15m
-                  or node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} offset 30m
-                  or node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} offset 2h
-                  or node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} offset 1d
-                  or min_over_time(node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"}[3m] offset 1m)
+                $read_only offset 15m or $read_only offset 30m or $read_only offset 2h or $read_only offset 1d
+                or min_over_time($read_only[3m] offset 1m)
               ) == 0
-                unless node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} offset 2h == 1
+                unless $read_only offset 2h == 1
               or strobe_filesystem_readonly_unexpected
-              or last_over_time(ALERTS{alertname="FilesystemReadOnly", alertstate="firing"}[1h])
+              or last_over_time(ALERTS{alertname="FilesystemReadOnly", alertstate="firing"}[3h])
             )
           )
+        ends_when: $read_only == 0
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.mountpoint }} on {{ $labels.instance }} has become read-only'
           description: 'The kernel does this after an error. Check dmesg before remounting it.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=FilesystemReadOnly'
+
+      - alert: MountUnresponsive
+        # A mount that the agent may not read has this error from the start. A healthy one has it for a moment when
+        # another hangs.
+        expr: |-
+          max without (device_error) ($mount_error == 1)
+          and ignoring (device_error) ($mount_error offset 10m == 0 or $mount_error offset 1h == 0)
+        ends_when: max without (device_error) ($mount_error) == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.mountpoint }} on {{ $labels.instance }} hangs or is stale'
+          description: 'Every process that uses it waits or fails. Check {{ $labels.device }} and the network to it.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=MountUnresponsive'
+
+      - alert: RunDirectoryFull
+        expr: $free_run < 0.05 or $free_run_inodes < 0.05
+        ends_when: $free_run >= 0.1 unless $free_run_inodes < 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '/run on {{ $labels.instance }} is nearly full'
+          description: '{{ $value | humanizePercentage }} is left. Without room there, services do not start and logins fail.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=RunDirectoryFull'
+
+      - alert: ConntrackFull
+        expr: $conntrack_used > 0.9
+        ends_when: $conntrack_used < 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The connection-tracking table of {{ $labels.instance }} is {{ $value | humanizePercentage }} full'
+          description: 'When it is full, the kernel drops new connections. Find their source, or raise net.netfilter.nf_conntrack_max.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=ConntrackFull'
+
+      - alert: FileHandlesExhausted
+        expr: $file_handles_used > 0.9
+        ends_when: $file_handles_used < 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file handles'
+          description: 'At the limit, only root can open a file or a socket. Find the process that leaks them, or raise fs.file-max.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=FileHandlesExhausted'
 
       - alert: MemoryExhausted
         # A container at its own limit stalls and is killed too, while the host has memory to spare.
@@ -204,6 +259,28 @@ groups:
   - name: strobe-hardware
     interval: 2m
     keep_unknown_for: auto
+    for_share: 0.5
+    keep_firing_for: 3m
+    definitions:
+      alert_labels: alertname, alertstate, severity
+      disks: device=~"(sd|vd|xvd|nvme|mmcblk).*"
+      cables: device=~"(en|eth|em|ib).*"
+      md_inactive_disks: node_md_disks_required - ignoring (state) node_md_disks{state="active"}
+      failed_md: strobe_md_broken == 1 or strobe_md_inactive == 1
+      attribute_labels: attribute_id, attribute_name, attribute_value_type, attribute_flags_short, attribute_flags_long
+      pending_sectors: smartctl_device_attribute{attribute_id="197", attribute_value_type="raw"}
+      error_counters: '{__name__=~"smartctl_(device_attribute|device_media_errors|scsi_grown_defect_list|(read|write)_total_uncorrected_errors)", attribute_id=~"5|187|198|", attribute_value_type=~"raw|"}'
+      drive_errors: sum without ($attribute_labels) ($error_counters)
+      young_error_alert: time() - ALERTS_FOR_STATE{alertname="DiskErrors"} < 86400
+      # A BMC's state is 0 for nominal, 1 for a warning, 2 for critical, and NaN without a reading.
+      fan_state: ipmi_fan_speed_state or ipmi_sensor_state{type="Fan"}
+      supply_state: ipmi_sensor_state{type=~"Power Supply|Power Unit"}
+      supply_present: strobe_ipmi_present{type="Power Supply"}
+      # The arguments with which label_replace takes the 2 out of "PS2 Status".
+      sensor_number: '"number", "$1", "name", "[^0-9]*([0-9]+).*"'
+      # Nobody restarts scopes, the units of systemd-run and of Podman's health checks, or those of one connection, such
+      # as sshd@3-10.0.0.1:22-10.0.0.2:5100.service.
+      lasting_units: 'name!~".*[.]scope|run-(r[0-9a-f]+|u?[0-9]+|p[0-9]+-i[0-9]+)[.]service|[0-9a-f]{64}.*|.+@[0-9]+-([0-9_-]+-[0-9]+|.+:[0-9]+-.+:[0-9]+)[.]service"'
     rules:
       - alert: SwapStorm
         # Pages that only go out are housekeeping, and swap that nobody waits for (zram) does no harm.
@@ -219,15 +296,18 @@ groups:
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=SwapStorm'
 
       - alert: RaidDegraded
-        # A scrub leaves all disks active. md counts a disk that is gone as active until a request to it fails. An array
-        # that goes on to fail has not recovered, so the alert holds itself.
+        # A scrub leaves all disks active. md counts a disk that is gone as active until a request to it fails.
         expr: |-
-          node_md_disks_required - ignoring (state) node_md_disks{state="active"} > 0
+          $md_inactive_disks > 0
           or max without (state) (node_zfs_zpool_state{state="degraded"}) > 0
           or strobe_btrfs_devices_missing > 0
-          or (strobe_md_disks_missing > 0 unless (strobe_md_broken == 1 or strobe_md_inactive == 1))
-          or (strobe_md_broken == 1 or strobe_md_inactive == 1 or max without (state) (node_zfs_zpool_state{state=~"suspended|faulted|unavail"}) == 1)
-            and ignoring (alertname, alertstate, severity) ALERTS{alertname="RaidDegraded", alertstate="firing"}
+          or (strobe_md_disks_missing > 0 unless $failed_md)
+        # An array that goes on to fail has not recovered.
+        ends_when: |-
+          (
+            $failed_md or strobe_md_disks_missing or $md_inactive_disks or strobe_btrfs_devices_missing
+            or max without (state) (node_zfs_zpool_state{state!="online"})
+          ) <= 0
         for: 2m
         # An array that is gone, as after a reboot at which it did not start, has not been repaired.
         keep_unknown_for: 1d
@@ -239,10 +319,7 @@ groups:
 
       - alert: RaidFailed
         # node_md_state is of no use here: the container of a healthy IMSM array is inactive too.
-        expr: |-
-          strobe_md_broken == 1
-          or strobe_md_inactive == 1
-          or max without (state) (node_zfs_zpool_state{state=~"suspended|faulted|unavail"}) == 1
+        expr: $failed_md or max without (state) (node_zfs_zpool_state{state=~"suspended|faulted|unavail"}) == 1
         for: 2m
         keep_unknown_for: 1d
         labels: {severity: critical}
@@ -258,10 +335,10 @@ groups:
         # The sources name a drive differently (nvme0, nvme0n1, /dev/nvme0), and the first to fire keeps the alert.
         expr: |-
           (
-            rate(node_disk_io_time_seconds_total{device=~"(sd|vd|xvd|nvme|mmcblk).*"}[2m] offset 1m) > 0.9
-            and rate(node_disk_reads_completed_total{device=~"(sd|vd|xvd|nvme|mmcblk).*"}[2m] offset 1m)
-              + rate(node_disk_writes_completed_total{device=~"(sd|vd|xvd|nvme|mmcblk).*"}[2m] offset 1m) < 1
-            unless rate(node_disk_discards_completed_total{device=~"(sd|vd|xvd|nvme|mmcblk).*"}[2m] offset 1m) > 0
+            rate(node_disk_io_time_seconds_total{$disks}[2m] offset 1m) > 0.9
+            and rate(node_disk_reads_completed_total{$disks}[2m] offset 1m)
+              + rate(node_disk_writes_completed_total{$disks}[2m] offset 1m) < 1
+            unless rate(node_disk_discards_completed_total{$disks}[2m] offset 1m) > 0
           )
           or node_nvme_info{state="dead"}
           or (
@@ -271,7 +348,7 @@ groups:
               or max without (state, serial_number) (strobe_drive_state{state="error"})
                 and on (instance, device) (smartctl_device_smart_status or ALERTS{alertname="DiskFailing", alertstate="firing"})
               or (smartctl_device_smart_status offset 30m or smartctl_device_smart_status offset 1d)
-                and ignoring (alertname, alertstate, severity) ALERTS{alertname="DiskFailing", alertstate="firing"}
+                and ignoring ($alert_labels) ALERTS{alertname="DiskFailing", alertstate="firing"}
                 unless smartctl_device_smart_status
             )
             unless on (instance, device) (
@@ -304,44 +381,27 @@ groups:
         # Pending sectors are unreadable now, so any count, except the one that a healthy Crucial MX500 shows at times.
         # The other counters never fall, so only growth counts, and only while the name belongs to the same drive.
         # ALERTS_FOR_STATE holds the alert for a day where there is less history than that.
-        # It does not begin for a drive that has DiskFailing, or a btrfs that has RaidDegraded.
         expr: |-
-          (
-            max without (attribute_id, attribute_name, attribute_value_type, attribute_flags_short, attribute_flags_long) (
-              smartctl_device_attribute{attribute_id="197", attribute_value_type="raw"} > 0
-              unless (smartctl_device_attribute{attribute_id="197", attribute_value_type="raw"} == 1 and on (instance, device) smartctl_device{model_name=~".*MX500.*"})
-            )
-            or (
-              sum without (attribute_id, attribute_name, attribute_value_type, attribute_flags_short, attribute_flags_long) (
-                {__name__=~"smartctl_(device_attribute|device_media_errors|scsi_grown_defect_list|(read|write)_total_uncorrected_errors)", attribute_id=~"5|187|198|", attribute_value_type=~"raw|"}
-              )
-              > sum without (attribute_id, attribute_name, attribute_value_type, attribute_flags_short, attribute_flags_long) (
-                {__name__=~"smartctl_(device_attribute|device_media_errors|scsi_grown_defect_list|(read|write)_total_uncorrected_errors)", attribute_id=~"5|187|198|", attribute_value_type=~"raw|"} offset 4m
-              )
-              unless on (instance, device) (smartctl_device unless smartctl_device offset 4m)
-            )
-            or (
-              sum without (attribute_id, attribute_name, attribute_value_type, attribute_flags_short, attribute_flags_long) (
-                {__name__=~"smartctl_(device_attribute|device_media_errors|scsi_grown_defect_list|(read|write)_total_uncorrected_errors)", attribute_id=~"5|187|198|", attribute_value_type=~"raw|"}
-              )
-              > sum without (attribute_id, attribute_name, attribute_value_type, attribute_flags_short, attribute_flags_long) (
-                {__name__=~"smartctl_(device_attribute|device_media_errors|scsi_grown_defect_list|(read|write)_total_uncorrected_errors)", attribute_id=~"5|187|198|", attribute_value_type=~"raw|"} offset 1d
-              )
-              unless on (instance, device) (smartctl_device unless smartctl_device offset 1d)
-            )
-            or sum without (attribute_id, attribute_name, attribute_value_type, attribute_flags_short, attribute_flags_long) (
-              {__name__=~"smartctl_(device_attribute|device_media_errors|scsi_grown_defect_list|(read|write)_total_uncorrected_errors)", attribute_id=~"5|187|198|", attribute_value_type=~"raw|"}
-            ) > 0
-              and ignoring (alertname, severity) time() - ALERTS_FOR_STATE{alertname="DiskErrors"} < 86400
-            or max without (type) (
-              node_btrfs_device_errors_total > node_btrfs_device_errors_total offset 4m
-              or node_btrfs_device_errors_total > node_btrfs_device_errors_total offset 1d
-              or node_btrfs_device_errors_total > 0
-                and ignoring (type, alertname, severity) time() - ALERTS_FOR_STATE{alertname="DiskErrors"} < 86400
-            )
+          max without ($attribute_labels) (
+            $pending_sectors > 0 unless ($pending_sectors == 1 and on (instance, device) smartctl_device{model_name=~".*MX500.*"})
           )
-          unless on (instance, device) (smartctl_device_smart_status == 0 unless on (instance, device) ALERTS{alertname="DiskErrors", alertstate="firing"})
-          unless on (instance, uuid) (strobe_btrfs_devices_missing > 0 unless on (instance, uuid) ALERTS{alertname="DiskErrors", alertstate="firing"})
+          or (
+            $drive_errors > sum without ($attribute_labels) ($error_counters offset 4m)
+            unless on (instance, device) (smartctl_device unless smartctl_device offset 4m)
+          )
+          or (
+            $drive_errors > sum without ($attribute_labels) ($error_counters offset 1d)
+            unless on (instance, device) (smartctl_device unless smartctl_device offset 1d)
+          )
+          or $drive_errors > 0 and ignoring (alertname, severity) $young_error_alert
+          or max without (type) (
+            node_btrfs_device_errors_total > node_btrfs_device_errors_total offset 4m
+            or node_btrfs_device_errors_total > node_btrfs_device_errors_total offset 1d
+            or node_btrfs_device_errors_total > 0 and ignoring (type, alertname, severity) $young_error_alert
+          )
+        defers_to:
+          - {alert: DiskFailing, where: ['device!=""'], equal: [instance, device]}
+          - {alert: RaidDegraded, where: ['uuid!=""'], equal: [instance, uuid]}
         keep_firing_for: 30m
         keep_unknown_for: 1d
         labels: {severity: warning}
@@ -351,10 +411,8 @@ groups:
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=DiskErrors'
 
       - alert: DiskWornOut
-        # It does not begin for a drive that has DiskFailing.
-        expr: |-
-          smartctl_device_percentage_used >= 90
-          unless on (instance, device) (smartctl_device_smart_status == 0 unless on (instance, device) ALERTS{alertname="DiskWornOut", alertstate="firing"})
+        expr: smartctl_device_percentage_used >= 90
+        defers_to: {alert: DiskFailing, equal: [instance, device]}
         keep_unknown_for: 1d
         labels: {severity: warning}
         annotations:
@@ -417,7 +475,7 @@ groups:
             and (ipmi_temperature_celsius >= 20 or ipmi_temperature_state{name=~"(?i).*(margin|mr?gn|dts).*"})
           or ipmi_sensor_state{type="Temperature"} == 2
           or (ipmi_temperature_state or ipmi_sensor_state{type="Temperature"}) != 0 != 1
-            and ignoring (alertname, alertstate, severity) last_over_time(ALERTS{alertname="Overheating", alertstate="firing"}[1h])
+            and ignoring ($alert_labels) last_over_time(ALERTS{alertname="Overheating", alertstate="firing"}[1h])
         for: 4m
         keep_firing_for: 10m
         keep_unknown_for: 1d
@@ -429,7 +487,7 @@ groups:
 
       - alert: FanFailed
         # The BMC's verdict on a fan counts at once. No reading (NaN), an absent fan, lost redundancy and 0 rpm in hwmon
-        # are normal for an empty slot, so they count only after 3 good minutes, and the alert then holds itself.
+        # are normal for an empty slot, so they count only after 3 good minutes.
         # `!= 0 != 1` leaves critical and NaN. A new alert yields to a better one: that of a redundancy sensor to any,
         # and that of a status sensor or a second rotor (Fan1B) to the speed sensor with its number.
         # GPUs, laptops and power supplies stop their fans on purpose, as does a duty cycle under 30 % (77 of 255).
@@ -438,8 +496,8 @@ groups:
             (
               ipmi_fan_speed_state == 2
               or (ipmi_sensor_state{type="Fan", name!~"(?i).*(pres|redund).*|fans"} == 2 unless strobe_ipmi_present{type="Fan"} == 0)
-              or (ipmi_fan_speed_state or ipmi_sensor_state{type="Fan"}) != 0 != 1
-                and ignoring (alertname, alertstate, severity) (
+              or $fan_state != 0 != 1
+                and ignoring ($alert_labels) (
                   avg_over_time(ipmi_fan_speed_state[3m] offset 3m) == 0
                   or avg_over_time(ipmi_fan_speed_state[3m] offset 15m) == 0
                   or avg_over_time(ipmi_fan_speed_state[3m] offset 1d) == 0
@@ -450,32 +508,25 @@ groups:
                 )
             )
             unless on (instance, id) (
-              (
-                ipmi_sensor_state{type="Fan", name=~"(?i).*redund.*|fans"}
-                  and on (instance) ALERTS{alertname="FanFailed", name!~"(?i).*redund.*|fans"}
-                or label_replace(ipmi_sensor_state{type="Fan"} or ipmi_fan_speed_state{name=~".*[0-9]B.*"}, "number", "$1", "name", "[^0-9]*([0-9]+).*")
-                  and on (instance, number) label_replace(
-                    ALERTS{alertname="FanFailed", type!="Fan", name=~".*[0-9].*", name!~".*[0-9]B.*"}, "number", "$1", "name", "[^0-9]*([0-9]+).*"
-                  )
-                or (ipmi_fan_speed_state or ipmi_sensor_state{type="Fan"}) and on (instance) ipmi_chassis_power_state == 0
-              )
-              unless on (instance, id) ALERTS{alertname="FanFailed", alertstate="firing"}
+              ipmi_sensor_state{type="Fan", name=~"(?i).*redund.*|fans"}
+                and on (instance) ALERTS{alertname="FanFailed", name!~"(?i).*redund.*|fans"}
+              or label_replace(ipmi_sensor_state{type="Fan"} or ipmi_fan_speed_state{name=~".*[0-9]B.*"}, $sensor_number)
+                and on (instance, number) label_replace(ALERTS{alertname="FanFailed", type!="Fan", name=~".*[0-9].*", name!~".*[0-9]B.*"}, $sensor_number)
+              or $fan_state and on (instance) ipmi_chassis_power_state == 0
             )
           )
           or (
             node_hwmon_fan_rpm == 0
-            and ignoring (alertname, alertstate, severity) (
-              (
-                min_over_time(node_hwmon_fan_rpm[3m] offset 3m) > 0
-                or min_over_time(node_hwmon_fan_rpm[3m] offset 15m) > 0
-                or min_over_time(node_hwmon_fan_rpm[3m] offset 1d) > 0
-                or ALERTS{alertname="FanFailed"}
-              )
-              unless on (instance, chip, sensor) label_replace(node_hwmon_pwm < 77, "sensor", "fan$1", "sensor", "pwm(.*)")
-              or last_over_time(ALERTS{alertname="FanFailed", alertstate="firing"}[1h])
+            and ignoring ($alert_labels) (
+              min_over_time(node_hwmon_fan_rpm[3m] offset 3m) > 0
+              or min_over_time(node_hwmon_fan_rpm[3m] offset 15m) > 0
+              or min_over_time(node_hwmon_fan_rpm[3m] offset 1d) > 0
+              or ALERTS{alertname="FanFailed"}
             )
+            unless on (instance, chip, sensor) label_replace(node_hwmon_pwm < 77, "sensor", "fan$1", "sensor", "pwm(.*)")
             unless on (instance, chip) node_hwmon_chip_names{chip_name=~"amdgpu|radeon|nouveau|i915|xe|thinkpad|dell_.*|applesmc|macsmc.*|asus|asusec|hp|cros_ec|acpi_fan|surface_fan|steamdeck.*|system76.*|pwmfan|gpio_fan|corsairpsu"}
           )
+        ends_when: $fan_state <= 1 or node_hwmon_fan_rpm > 0
         for: 4m
         keep_firing_for: 10m
         keep_unknown_for: 1d
@@ -492,35 +543,30 @@ groups:
         # status sensor with its number.
         expr: |-
           (
-            (ipmi_sensor_state{type="Power Supply", name!~"(?i).*(pres|redund).*|power supplies"} == 2 unless strobe_ipmi_present{type="Power Supply"} == 0)
-            or ipmi_sensor_state{type=~"Power Supply|Power Unit"} != 0 != 1
-              and ignoring (alertname, alertstate, severity) (
-                avg_over_time(ipmi_sensor_state{type=~"Power Supply|Power Unit"}[3m] offset 3m) == 0
-                or avg_over_time(ipmi_sensor_state{type=~"Power Supply|Power Unit"}[3m] offset 15m) == 0
-                or avg_over_time(ipmi_sensor_state{type=~"Power Supply|Power Unit"}[3m] offset 1d) == 0
+            (ipmi_sensor_state{type="Power Supply", name!~"(?i).*(pres|redund).*|power supplies"} == 2 unless $supply_present == 0)
+            or $supply_state != 0 != 1
+              and ignoring ($alert_labels) (
+                avg_over_time($supply_state[3m] offset 3m) == 0
+                or avg_over_time($supply_state[3m] offset 15m) == 0
+                or avg_over_time($supply_state[3m] offset 1d) == 0
                 or last_over_time(ALERTS{alertname="PowerSupplyFailed"}[1h])
               )
-            or strobe_ipmi_present{type="Power Supply"} == 0
-              and ignoring (alertname, alertstate, severity) (
-                min_over_time(strobe_ipmi_present{type="Power Supply"}[3m] offset 3m) == 1
-                or min_over_time(strobe_ipmi_present{type="Power Supply"}[3m] offset 15m) == 1
-                or min_over_time(strobe_ipmi_present{type="Power Supply"}[3m] offset 1d) == 1
+            or $supply_present == 0
+              and ignoring ($alert_labels) (
+                min_over_time($supply_present[3m] offset 3m) == 1
+                or min_over_time($supply_present[3m] offset 15m) == 1
+                or min_over_time($supply_present[3m] offset 1d) == 1
                 or last_over_time(ALERTS{alertname="PowerSupplyFailed"}[1h])
               )
           )
           unless on (instance, id) (
-            (
-              (ipmi_sensor_state{type="Power Unit"} or ipmi_sensor_state{type="Power Supply", name=~"(?i).*redund.*|power supplies"})
-                and on (instance) ALERTS{alertname="PowerSupplyFailed", type="Power Supply", name!~"(?i).*redund.*|power supplies"}
-              or label_replace(ipmi_sensor_state{type="Power Supply", name=~"(?i).*pres.*"}, "number", "$1", "name", "[^0-9]*([0-9]+).*")
-                and on (instance, number) label_replace(
-                  ALERTS{alertname="PowerSupplyFailed", name=~".*[0-9].*", name!~"(?i).*pres.*"}, "number", "$1", "name", "[^0-9]*([0-9]+).*"
-                )
-              or (ipmi_sensor_state{type=~"Power Supply|Power Unit"} != ipmi_sensor_state{type=~"Power Supply|Power Unit"})
-                and on (instance) ipmi_chassis_power_state == 0
-            )
-            unless on (instance, id) ALERTS{alertname="PowerSupplyFailed", alertstate="firing"}
+            (ipmi_sensor_state{type="Power Unit"} or ipmi_sensor_state{type="Power Supply", name=~"(?i).*redund.*|power supplies"})
+              and on (instance) ALERTS{alertname="PowerSupplyFailed", type="Power Supply", name!~"(?i).*redund.*|power supplies"}
+            or label_replace(ipmi_sensor_state{type="Power Supply", name=~"(?i).*pres.*"}, $sensor_number)
+              and on (instance, number) label_replace(ALERTS{alertname="PowerSupplyFailed", name=~".*[0-9].*", name!~"(?i).*pres.*"}, $sensor_number)
+            or $supply_state != $supply_state and on (instance) ipmi_chassis_power_state == 0
           )
+        ends_when: ($supply_state or 1 - $supply_present) <= 1 unless $supply_present == 0
         for: 4m
         keep_unknown_for: 1d
         labels: {severity: critical}
@@ -544,17 +590,20 @@ groups:
 
       - alert: BondDegraded
         # A backup link counts as active. A bond with one link left always fires. Any other may have members that were
-        # never cabled, so it must have had more links, and the alert holds itself until one returns.
+        # never cabled, so it must have had more links, and the alert holds itself until one returns. That has to be
+        # remembered for longer than `keep_firing_for`.
         # A member that has vanished with its card leaves a bond of one.
         expr: |-
           node_bonding_active == 1 and node_bonding_slaves > 1
           or (node_bonding_active < node_bonding_slaves or node_bonding_active == 1)
-            and ignoring (alertname, alertstate, severity) (
+            and ignoring ($alert_labels) (
               node_bonding_active < min_over_time(node_bonding_active[3m] offset 3m)
               or node_bonding_active < min_over_time(node_bonding_active[3m] offset 15m)
               or node_bonding_active < min_over_time(node_bonding_active[3m] offset 1d)
               or ALERTS{alertname="BondDegraded"} unless on (instance, master) (
                 node_bonding_active > min_over_time(node_bonding_active[3m] offset 1m)
+                or node_bonding_active > min_over_time(node_bonding_active[3m] offset 4m)
+                or node_bonding_active > min_over_time(node_bonding_active[3m] offset 7m)
                 or node_bonding_active > max_over_time(node_bonding_active[3m] offset 1d)
               )
             )
@@ -572,10 +621,7 @@ groups:
           label_replace(strobe_hardware_up == 0, "cause", "helper", "", "")
           or (
             label_replace(max without (device, state, serial_number) (strobe_drive_state{state="denied"}), "cause", "denied", "", "")
-            or label_replace(
-              max without (state, serial_number) (strobe_drive_state{state="error"}) unless on (instance, device) ALERTS{alertname="DiskFailing"},
-              "cause", "drive", "", ""
-            )
+            or label_replace(max without (state, serial_number) (strobe_drive_state{state="error"}), "cause", "drive", "", "")
             or label_replace(max without (collector) (ipmi_up{collector="ipmi"}) == 0, "cause", "bmc", "", "")
             or label_replace(max without (short_name) (
               label_replace(strobe_hardware_exporter, "short_name", "$1", "instance", "([0-9.]{7,}|[^.:]+).*")
@@ -588,6 +634,9 @@ groups:
             ), "cause", "exporter", "", "")
           )
             unless on (instance) strobe_hardware_up == 0
+        # A helper that fails has not repaired what it reported before.
+        ends_when: strobe_hardware_up == 1
+        defers_to: {alert: DiskFailing, where: ['device!=""'], equal: [instance, device]}
         for: 10m
         keep_firing_for: 5m
         keep_unknown_for: 0s
@@ -603,13 +652,10 @@ groups:
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=HardwareNotWatched'
 
       - alert: SystemdUnitFailed
-        # The agent's series exists only while its unit is failed. Nobody restarts scopes, the units of systemd-run and
-        # of Podman's health checks, or those of one connection, such as sshd@3-10.0.0.1:22-10.0.0.2:5100.service.
+        # The agent's series exists only while its unit is failed.
         expr: |-
-          strobe_systemd_unit_failed{name!~".*[.]scope|run-(r[0-9a-f]+|u?[0-9]+|p[0-9]+-i[0-9]+)[.]service|[0-9a-f]{64}.*|.+@[0-9]+-([0-9_-]+-[0-9]+|.+:[0-9]+-.+:[0-9]+)[.]service"} == 1
-          or on (instance, name) max without (state, type) (
-            node_systemd_unit_state{state="failed", name!~".*[.]scope|run-(r[0-9a-f]+|u?[0-9]+|p[0-9]+-i[0-9]+)[.]service|[0-9a-f]{64}.*|.+@[0-9]+-([0-9_-]+-[0-9]+|.+:[0-9]+-.+:[0-9]+)[.]service"}
-          ) == 1
+          strobe_systemd_unit_failed{$lasting_units} == 1
+          or on (instance, name) max without (state, type) (node_systemd_unit_state{state="failed", $lasting_units}) == 1
         for: 2m
         keep_firing_for: 4m
         keep_unknown_for: 0s
@@ -622,10 +668,10 @@ groups:
       - alert: LinkErrors
         # Drops are ordinary, errors are not. The 100 keeps a few errors on an idle link from counting.
         expr: |-
-          rate(node_network_receive_errs_total{device=~"(en|eth|em|ib).*"}[2m] offset 1m)
-            / (rate(node_network_receive_packets_total{device=~"(en|eth|em|ib).*"}[2m] offset 1m) + 100) > 0.01
-          or rate(node_network_transmit_errs_total{device=~"(en|eth|em|ib).*"}[2m] offset 1m)
-            / (rate(node_network_transmit_packets_total{device=~"(en|eth|em|ib).*"}[2m] offset 1m) + 100) > 0.01
+          rate(node_network_receive_errs_total{$cables}[2m] offset 1m)
+            / (rate(node_network_receive_packets_total{$cables}[2m] offset 1m) + 100) > 0.01
+          or rate(node_network_transmit_errs_total{$cables}[2m] offset 1m)
+            / (rate(node_network_transmit_packets_total{$cables}[2m] offset 1m) + 100) > 0.01
         for: 10m
         keep_firing_for: 30m
         labels: {severity: warning}
@@ -633,6 +679,23 @@ groups:
           summary: 'Interface {{ $labels.device }} on {{ $labels.instance }} has packet errors'
           description: 'Check the cable, the transceiver and the switch port.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=LinkErrors'
+
+      - alert: LinkLost
+        # An interface that was taken down has no carrier series, and a spare one has received next to nothing since the
+        # boot. A VLAN or a veth is linked to another interface.
+        expr: |-
+          node_network_carrier{$cables} == 0
+          and node_network_receive_bytes_total{$cables} > 1e6
+          and node_network_iface_link{$cables} == node_network_iface_id{$cables}
+        # A reboot resets the counter, and repairs no cable.
+        ends_when: node_network_carrier{$cables} == 1
+        defers_to: {alert: BondDegraded}
+        for: 4m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Interface {{ $labels.device }} on {{ $labels.instance }} has lost its link'
+          description: 'Check the cable and the switch port. If it is no longer used, take it down.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=LinkLost'
 
       - alert: ClockOff
         # The broker dates a host's samples by its own clock once the two differ by a minute.
@@ -652,6 +715,13 @@ groups:
     # In a pod, `name` changes with each restart, so the rules remove it there.
     interval: 1m
     keep_unknown_for: auto
+    for_share: 0.5
+    keep_firing_for: 3m
+    definitions:
+      culprit_wait: rate(strobe_culprit_cpu_wait_seconds_total[3m] offset 1m)
+      own_wait: rate(strobe_workload_cpu_wait_by_cause_seconds_total{cause="own"}[3m] offset 1m)
+      host_wait: sum by (instance) (rate(strobe_workload_cpu_wait_by_cause_seconds_total{cause=~"own|neighbour"}[3m] offset 1m))
+      half_of_cpus: 0.5 * max by (instance) (strobe_kernel_cpus)
     rules:
       - alert: ContainerOomKills
         # The threshold is that of OomKills, which fires first where the kernel's log is collected. A pod's cgroup
@@ -675,7 +745,7 @@ groups:
             "name", "", "pod", ".+"
           )) >= 5
           unless on (name, pod) vector(1)
-          unless on (instance) ALERTS{alertname="OomKills"}
+        defers_to: {alert: OomKills}
         for: 3m
         keep_firing_for: 15m
         labels: {severity: warning}
@@ -687,17 +757,13 @@ groups:
       - alert: ContainerRestarting
         # The series appears with the first restart, and begins anew with the agent. Kubernetes waits up to 5 minutes
         # between restarts. `for` outlasts the 10 minutes, so a container that soon recovers stays quiet.
-        # It does not begin for a container that has PodCrashLooping.
         expr: |-
           (
             strobe_container_restarts_total - (strobe_container_restarts_total offset 1h <= strobe_container_restarts_total)
             or strobe_container_restarts_total
           ) >= 5
           unless strobe_container_restarts_total == strobe_container_restarts_total offset 10m
-          unless on (cluster, namespace, pod, container) (
-            ALERTS{alertname="PodCrashLooping"}
-            unless on (cluster, namespace, pod, container) ALERTS{alertname="ContainerRestarting", alertstate="firing"}
-          )
+        defers_to: {alert: PodCrashLooping, equal: [cluster, namespace, pod, container]}
         for: 15m
         keep_firing_for: 15m
         labels: {severity: warning}
@@ -727,15 +793,10 @@ groups:
         # It names the workload that held the CPUs during most of all waiting, that of its own threads included.
         # Otherwise a small service would be blamed for the many threads of a batch job that wait behind it.
         expr: |-
-          (rate(strobe_culprit_cpu_wait_seconds_total[3m] offset 1m) > 0.1)
-          and (
-            rate(strobe_culprit_cpu_wait_seconds_total[3m] offset 1m)
-              + ignoring (cause) rate(strobe_workload_cpu_wait_by_cause_seconds_total{cause="own"}[3m] offset 1m)
-            > on (instance) group_left () 0.4 * (
-              sum by (instance) (rate(strobe_workload_cpu_wait_by_cause_seconds_total{cause=~"own|neighbour"}[3m] offset 1m))
-                > 0.5 * max by (instance) (strobe_kernel_cpus)
-            )
-          )
+          $culprit_wait > 0.1
+          and $culprit_wait + ignoring (cause) $own_wait > on (instance) group_left () 0.4 * ($host_wait > $half_of_cpus)
+        # A second culprit lowers the share of the first, which is no relief.
+        ends_when: $culprit_wait <= 0.1 or $culprit_wait and on (instance) $host_wait <= $half_of_cpus
         for: 15m
         keep_firing_for: 10m
         labels: {severity: warning}
@@ -772,6 +833,22 @@ groups:
     # watch fails, and for an hour after all pod states of a cluster have ended.
     interval: 1m
     keep_unknown_for: 0s
+    for_share: 0.5
+    keep_firing_for: 3m
+    definitions:
+      alert_labels: alertname, alertstate, severity
+      source: job, instance, uid, node, service, endpoint, prometheus, prometheus_replica
+      pod: cluster, namespace, pod
+      container: $pod, container
+      restart_counter: '{__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""}'
+      restarts: max by ($container, uid) ($restart_counter)
+      earlier_restarts: max by ($container, uid) ($restart_counter offset 10m)
+      last_exit_reason: topk without (reason) (1, max without ($source) ({__name__=~"kube_pod_(init_)?container_status_last_terminated_reason", exported_pod=""} == 1))
+      finished_pod: kube_pod_status_phase{phase=~"Succeeded|Failed", exported_pod=""} == 1 or kube_pod_deletion_timestamp{exported_pod=""}
+      unwatched_cluster: |-
+        up{job="strobe-kubernetes"} == 0
+        or (group by (cluster) (kube_pod_info offset 10m) or group by (cluster) (kube_pod_info offset 1h))
+          unless group by (cluster) (kube_pod_info)
     rules:
       - alert: PodCrashLooping
         # It begins with 3 restarts in 30 minutes, if the container is down, has just restarted, or has restarted in each
@@ -780,46 +857,31 @@ groups:
         expr: |-
           (
             (
-              topk without (reason) (1, max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica) ({__name__=~"kube_pod_(init_)?container_status_last_terminated_reason", exported_pod=""} == 1))
-                * on (cluster, namespace, pod, container) group_left () max by (cluster, namespace, pod, container) ({__name__=~"kube_pod_(init_)?container_status_last_terminated_exitcode", exported_pod=""})
-              or ignoring (reason) -topk without (reason) (1, max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica) ({__name__=~"kube_pod_(init_)?container_status_last_terminated_reason", exported_pod=""} == 1))
-              or ignoring (reason) -group without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""})
+              $last_exit_reason
+                * on ($container) group_left () max by ($container) ({__name__=~"kube_pod_(init_)?container_status_last_terminated_exitcode", exported_pod=""})
+              or ignoring (reason) -$last_exit_reason
+              or ignoring (reason) -group without ($source) ($restart_counter)
             )
-            and on (cluster, namespace, pod, container) (
-              (
-                max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""})
-                  - max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""} offset 30m)
-                or max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""})
-              ) >= 3
-              and on (cluster, namespace, pod, container) (
+            and on ($container) (
+              ($restarts - max by ($container, uid) ($restart_counter offset 30m) or $restarts) >= 3
+              and on ($container) (
                 {__name__=~"kube_pod_(init_)?container_status_(waiting|terminated)_reason", reason!~"Completed|ContainerCreating|PodInitializing|.*Image.*|CreateContainer.*", exported_pod=""} == 1
-                or max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""})
-                  > min by (cluster, namespace, pod, container, uid) (min_over_time({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""}[3m]))
-                or max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""}) > (
-                  max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""} offset 10m)
-                    > max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""} offset 20m)
-                )
+                or $restarts > min by ($container, uid) (min_over_time($restart_counter[3m]))
+                or $restarts > ($earlier_restarts > max by ($container, uid) ($restart_counter offset 20m))
               )
-              or ALERTS{alertname="PodCrashLooping", alertstate="firing"} and on (cluster, namespace, pod, container) (
+              or ALERTS{alertname="PodCrashLooping", alertstate="firing"} and on ($container) (
                 {__name__=~"kube_pod_(init_)?container_status_(waiting|terminated)_reason", reason!="Completed", exported_pod=""} == 1
-                or max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""}) > 0
-                  unless max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""})
-                    == max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""} offset 10m)
+                or $restarts > 0 unless $restarts == $earlier_restarts
               )
             )
-            unless on (cluster, namespace, pod) (kube_pod_status_phase{phase=~"Succeeded|Failed", exported_pod=""} == 1 or kube_pod_deletion_timestamp{exported_pod=""})
+            unless on ($pod) $finished_pod
           )
           or ignoring (reason) -(
-            max without (alertname, alertstate, severity) (ALERTS{alertname="PodCrashLooping", alertstate="firing"})
-            and on (cluster) (
-              up{job="strobe-kubernetes"} == 0
-              or (group by (cluster) (kube_pod_info offset 10m) or group by (cluster) (kube_pod_info offset 1h))
-                unless group by (cluster) (kube_pod_info)
-            )
-            unless on (cluster, namespace, pod) kube_pod_status_phase{exported_pod=""}
+            max without ($alert_labels) (ALERTS{alertname="PodCrashLooping", alertstate="firing"})
+            and on (cluster) $unwatched_cluster
+            unless on ($pod) kube_pod_status_phase{exported_pod=""}
           )
         for: 6m
-        keep_firing_for: 2m
         labels: {severity: warning, reason: ''}
         annotations:
           summary: >-
@@ -834,28 +896,20 @@ groups:
         # After one of these errors any reason for waiting counts, because the reason changes with each attempt.
         expr: |-
           (
-            topk without (reason) (1, max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica) ({__name__=~"kube_pod_(init_)?container_status_waiting_reason", reason!="CrashLoopBackOff", exported_pod=""} == 1))
-            and on (cluster, namespace, pod, container) (
+            topk without (reason) (1, max without ($source) ({__name__=~"kube_pod_(init_)?container_status_waiting_reason", reason!="CrashLoopBackOff", exported_pod=""} == 1))
+            and on ($container) (
               {__name__=~"kube_pod_(init_)?container_status_waiting_reason", reason=~".*Image.*|RegistryUnavailable|SignatureValidationFailed|CreateContainer.*", exported_pod=""} == 1
               or ALERTS{alertname="PodCannotStart"}
             )
-            unless on (cluster, namespace, pod) (kube_pod_status_phase{phase=~"Succeeded|Failed", exported_pod=""} == 1 or kube_pod_deletion_timestamp{exported_pod=""})
-            unless on (cluster, namespace, pod, container) (
-              ALERTS{alertname="PodCrashLooping", alertstate="firing"}
-              unless on (cluster, namespace, pod, container) ALERTS{alertname="PodCannotStart", alertstate="firing"}
-            )
+            unless on ($pod) $finished_pod
           )
           or ignoring (reason) (
-            max without (alertname, alertstate, severity) (ALERTS{alertname="PodCannotStart", alertstate="firing"})
-            and on (cluster) (
-              up{job="strobe-kubernetes"} == 0
-              or (group by (cluster) (kube_pod_info offset 10m) or group by (cluster) (kube_pod_info offset 1h))
-                unless group by (cluster) (kube_pod_info)
-            )
-            unless on (cluster, namespace, pod) kube_pod_status_phase{exported_pod=""}
+            max without ($alert_labels) (ALERTS{alertname="PodCannotStart", alertstate="firing"})
+            and on (cluster) $unwatched_cluster
+            unless on ($pod) kube_pod_status_phase{exported_pod=""}
           )
+        defers_to: {alert: PodCrashLooping, where: {alertstate: firing}, equal: [cluster, namespace, pod, container]}
         for: 5m
-        keep_firing_for: 2m
         labels: {severity: warning, reason: ''}
         annotations:
           summary: >-
@@ -867,42 +921,36 @@ groups:
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=PodCannotStart'
 
       - alert: PodPending
-        # A new node takes a few minutes. It does not begin for a pod that has one of the two alerts above.
+        # A new node takes a few minutes.
         expr: |-
           (
             (
               label_replace(
-                max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica, container) (kube_pod_status_unschedulable{exported_pod=""} == 1),
+                max without ($source, container) (kube_pod_status_unschedulable{exported_pod=""} == 1),
                 "reason", "no node can take it (Unschedulable)", "", ""
               )
               or ignoring (reason) label_replace(
-                max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica, container, reason) ({__name__=~"kube_pod_(init_)?container_status_waiting_reason", reason="ContainerCreating", exported_pod=""} == 1),
+                max without ($source, container, reason) ({__name__=~"kube_pod_(init_)?container_status_waiting_reason", reason="ContainerCreating", exported_pod=""} == 1),
                 "reason", "its volumes, network or images are not ready (ContainerCreating)", "", ""
               )
               or ignoring (reason) label_replace(
-                max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica, container, reason) ({__name__=~"kube_pod_(init_)?container_status_waiting_reason", reason="PodInitializing", exported_pod=""} == 1),
+                max without ($source, container, reason) ({__name__=~"kube_pod_(init_)?container_status_waiting_reason", reason="PodInitializing", exported_pod=""} == 1),
                 "reason", "its init containers have not finished (PodInitializing)", "", ""
               )
-              or ignoring (reason) max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica, container, phase) (kube_pod_status_phase{phase="Pending", exported_pod=""} == 1)
+              or ignoring (reason) max without ($source, container, phase) (kube_pod_status_phase{phase="Pending", exported_pod=""} == 1)
             )
-            and on (cluster, namespace, pod) kube_pod_status_phase{phase="Pending", exported_pod=""} == 1
-            unless on (cluster, namespace, pod) kube_pod_deletion_timestamp{exported_pod=""}
-            unless on (cluster, namespace, pod) (
-              ALERTS{alertname=~"PodCrashLooping|PodCannotStart"}
-              unless on (cluster, namespace, pod) ALERTS{alertname="PodPending", alertstate="firing"}
-            )
+            and on ($pod) kube_pod_status_phase{phase="Pending", exported_pod=""} == 1
+            unless on ($pod) kube_pod_deletion_timestamp{exported_pod=""}
           )
           or ignoring (reason) (
-            max without (alertname, alertstate, severity) (ALERTS{alertname="PodPending", alertstate="firing"})
-            and on (cluster) (
-              up{job="strobe-kubernetes"} == 0
-              or (group by (cluster) (kube_pod_info offset 10m) or group by (cluster) (kube_pod_info offset 1h))
-                unless group by (cluster) (kube_pod_info)
-            )
-            unless on (cluster, namespace, pod) kube_pod_status_phase{exported_pod=""}
+            max without ($alert_labels) (ALERTS{alertname="PodPending", alertstate="firing"})
+            and on (cluster) $unwatched_cluster
+            unless on ($pod) kube_pod_status_phase{exported_pod=""}
           )
+        defers_to:
+          - {alert: PodCrashLooping, equal: [cluster, namespace, pod]}
+          - {alert: PodCannotStart, equal: [cluster, namespace, pod]}
         for: 10m
-        keep_firing_for: 2m
         labels: {severity: warning, reason: ''}
         annotations:
           summary: 'Pod {{ $labels.namespace }}/{{ $labels.pod }} stays pending{{ with $labels.reason }}: {{ . }}{{ end }}'
@@ -915,7 +963,7 @@ groups:
         expr: |-
           (
             topk without (job_name) (1,
-              max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica, pod, container) (kube_job_status_start_time{exported_namespace=""})
+              max without ($source, pod, container) (kube_job_status_start_time{exported_namespace=""})
                 * on (cluster, namespace, job_name) group_left (cronjob) max by (cluster, namespace, job_name, cronjob) (
                   label_replace(kube_job_owner{owner_kind="CronJob", exported_namespace=""}, "cronjob", "$1", "owner_name", "(.+)")
                 )
@@ -924,20 +972,15 @@ groups:
             and on (cluster, namespace, job_name) kube_job_failed{condition="true", exported_namespace=""} == 1
           )
           or (
-            max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica, pod, container, condition) (kube_job_failed{condition="true", exported_namespace=""} == 1)
+            max without ($source, pod, container, condition) (kube_job_failed{condition="true", exported_namespace=""} == 1)
             unless on (cluster, namespace, job_name) kube_job_owner{owner_kind="CronJob", exported_namespace=""}
           )
           or (
-            max without (alertname, alertstate, severity) (ALERTS{alertname="JobFailed", alertstate="firing"})
-            and on (cluster) (
-              up{job="strobe-kubernetes"} == 0
-              or (group by (cluster) (kube_pod_info offset 10m) or group by (cluster) (kube_pod_info offset 1h))
-                unless group by (cluster) (kube_pod_info)
-            )
+            max without ($alert_labels) (ALERTS{alertname="JobFailed", alertstate="firing"})
+            and on (cluster) $unwatched_cluster
             unless on (cluster, namespace, job_name) kube_job_owner{exported_namespace=""}
             unless on (cluster, namespace, cronjob) label_replace(kube_job_owner{owner_kind="CronJob", exported_namespace=""}, "cronjob", "$1", "owner_name", "(.+)")
           )
-        keep_firing_for: 2m
         labels: {severity: warning, job_name: '{{ if not $labels.cronjob }}{{ $labels.job_name }}{{ end }}'}
         annotations:
           summary: '{{ with $labels.cronjob }}The last run of CronJob {{ $labels.namespace }}/{{ . }}{{ else }}Job {{ $labels.namespace }}/{{ $labels.job_name }}{{ end }} has failed'
@@ -948,7 +991,6 @@ groups:
         # An upgrade of the API server takes less.
         expr: up{job="strobe-kubernetes"} == 0
         for: 5m
-        keep_firing_for: 2m
         labels: {severity: warning}
         annotations:
           summary: 'Strobe cannot watch the pods of {{ with $labels.cluster }}cluster {{ . }}{{ else }}its Kubernetes cluster{{ end }}'
@@ -959,7 +1001,6 @@ groups:
         # A chart may create a monitor before its Secret. A broker that has just started has not read the objects yet.
         expr: strobe_kubernetes_object_refused{job="strobe-kubernetes"} == 1
         for: 3m
-        keep_firing_for: 2m
         labels: {severity: warning}
         annotations:
           summary: 'The {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} is refused'
@@ -969,7 +1010,6 @@ groups:
       - alert: KubeletUnverified
         expr: strobe_kubelet_verified{namespace=""} == 0
         for: 3m
-        keep_firing_for: 2m
         keep_unknown_for: auto
         labels: {severity: warning}
         annotations:
@@ -1010,6 +1050,32 @@ groups:
           description: 'Back up what you can, then unmount and repair the file system that the lines name.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=FilesystemCorrupt'
 
+      - alert: FilesystemShutDown
+        # The kernel says it once, and the file system stays unusable until it is mounted again.
+        keyword:
+          logs: '{service_name=~"kernel|kern|messages"}'
+          matches: 'XFS \(\S+\): .*(Shutting down filesystem|Filesystem has been shut down)'
+          by: [instance, host]
+          within: 30m
+        keep_firing_for: 1d
+        labels: {severity: critical}
+        annotations:
+          summary: 'An XFS file system on {{ or $labels.host $labels.instance }} has shut down'
+          description: 'Every access to it fails. Fix the cause that the lines name, then unmount it and mount it again.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=FilesystemShutDown'
+
+      - alert: SoftLockup
+        keyword:
+          logs: '{service_name=~"kernel|kern|messages"}'
+          matches: 'soft lockup - CPU#'
+          by: [instance, host]
+          within: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A CPU of {{ or $labels.host $labels.instance }} was stuck in the kernel'
+          description: 'In a virtual machine, check the load of its hypervisor. Otherwise the stack trace in dmesg names the driver.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=SoftLockup'
+
       - alert: OomKills
         # MemoryExhausted covers hosts with an agent. One kill of a container at its own limit is routine.
         # The journal and a file may have the same kills, so each is counted by itself.
@@ -1025,6 +1091,8 @@ groups:
   - name: strobe-brokers
     interval: 15s
     keep_unknown_for: auto
+    for_share: 0.5
+    keep_firing_for: 3m
     rules:
       - alert: BrokerDown
         # A restart or an upgrade takes less.
@@ -1039,7 +1107,6 @@ groups:
       - alert: BrokerDiskFull
         expr: strobe_finding{code="store-refuses"} == 1
         for: 15s
-        keep_firing_for: 1m
         labels: {severity: critical}
         annotations:
           summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} cannot store data: its disk is full or failing'
@@ -1058,7 +1125,6 @@ groups:
       - alert: RedisAway
         expr: strobe_finding{code="redis-away"} == 1
         for: 5m
-        keep_firing_for: 1m
         labels: {severity: warning}
         annotations:
           summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} cannot write to Redis'

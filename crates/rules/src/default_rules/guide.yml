@@ -54,7 +54,7 @@ DiskFullSoon:
     default: 10
     min: 1
     max: 80
-    places: [{text: ') < {}', scale: 0.01}]
+    places: [{text: 'space < {}', scale: 0.01}, {text: 'space >= {}', scale: 0.01}]
 
 DiskFull:
   meaning: 'A file system has under {threshold} % of its space or 1 % of its inodes free. With a threshold of 1 % or less, 5 GB of free space is always enough.'
@@ -73,7 +73,7 @@ DiskFull:
     default: 1
     min: 0.1
     max: 50
-    places: [{text: ') < {}', scale: 0.01}, {text: '({} <= bool', scale: 0.01}]
+    places: [{text: 'space < {}', scale: 0.01}, {text: 'space >= {}', scale: 0.01}, {text: '({} <= bool', scale: 0.01}]
 
 FilesystemReadOnly:
   meaning: 'A file system that should be writable has become read-only.'
@@ -83,6 +83,42 @@ FilesystemReadOnly:
     topic: filesystem
     by: [instance, agent_host, mountpoint]
     expr: '1 - node_filesystem_readonly'
+
+MountUnresponsive:
+  meaning: 'A mount that worked has been hanging or failing for 5 minutes.'
+  chart:
+    title: Responds
+    unit: state
+    topic: filesystem
+    by: [instance, agent_host, mountpoint]
+    expr: '1 - max without (device_error) (node_filesystem_device_error)'
+
+RunDirectoryFull:
+  meaning: '/run has had under 5 % of its space or inodes free for 5 minutes.'
+  chart:
+    title: Free space
+    unit: percent
+    topic: filesystem
+    by: [instance, agent_host]
+    expr: '100 * node_filesystem_avail_bytes{mountpoint="/run"} / node_filesystem_size_bytes{mountpoint="/run"}'
+
+ConntrackFull:
+  meaning: 'The connection-tracking table of a host has been over 90 % full for 5 minutes.'
+  chart:
+    title: Table in use
+    unit: percent
+    topic: network
+    by: [instance, agent_host]
+    expr: '100 * node_nf_conntrack_entries / node_nf_conntrack_entries_limit'
+
+FileHandlesExhausted:
+  meaning: 'A host has used over 90 % of its file handles for 5 minutes.'
+  chart:
+    title: File handles in use
+    unit: percent
+    topic: other
+    by: [instance, agent_host]
+    expr: '100 * node_filefd_allocated / node_filefd_maximum'
 
 MemoryExhausted:
   meaning: 'A host has under {threshold} % of its memory available, and its processes are stalling or being killed.'
@@ -334,6 +370,15 @@ LinkErrors:
     max: 50
     places: [{text: ') > {}', scale: 0.01}]
 
+LinkLost:
+  meaning: 'A physical network interface that carried traffic has had no link for 4 minutes.'
+  chart:
+    title: Link
+    unit: state
+    topic: network
+    by: [instance, agent_host, device]
+    expr: 'node_network_carrier'
+
 ClockOff:
   meaning: 'A host''s clock has differed from the broker''s by over {threshold} seconds for 10 minutes.'
   chart:
@@ -418,7 +463,7 @@ CpuPressure:
     default: 0.1
     min: 0.1
     max: 1000
-    places: [{text: '1m) > {})'}]
+    places: [{text: '$culprit_wait > {}'}, {text: '$culprit_wait <= {}'}]
 
 KernelProbesDetached:
   meaning: 'strobe-kernel has not measured CPU waits and disk latency for 15 minutes.'
@@ -501,6 +546,12 @@ DiskIoErrors:
 
 FilesystemCorrupt:
   meaning: 'The kernel has logged corruption of an ext, XFS or btrfs file system in the last 30 minutes.'
+
+FilesystemShutDown:
+  meaning: 'The kernel has logged in the last day that an XFS file system has shut down.'
+
+SoftLockup:
+  meaning: 'The kernel has logged a soft lockup of a CPU in the last 30 minutes.'
 
 OomKills:
   meaning: 'In 30 minutes, the kernel has killed at least {threshold} processes at their memory limit, or any process of a syslog sender that ran out of memory.'

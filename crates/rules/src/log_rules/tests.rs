@@ -357,6 +357,18 @@ fn the_default_rules_tell_kernel_faults_from_noise() {
         ("ext4", "journal", 1, "EXT4-fs error (device sda1): ext4_lookup:1855: inode #2: comm ls"),
         ("xfs", "journal", 1, "XFS (dm-0): Metadata corruption detected at xfs_inode_buf_verify"),
         ("btrfs", "journal", 1, "BTRFS warning (device sdb): csum failed root 5 ino 257 off 0"),
+        (
+            "down",
+            "journal",
+            1,
+            "XFS (sdb1): Log I/O Error (0x2) detected. Shutting down filesystem.",
+        ),
+        (
+            "stuck",
+            "journal",
+            1,
+            "watchdog: BUG: soft lockup - CPU#3 stuck for 23s! [kworker/3:1:412]",
+        ),
         ("loop", "journal", 5, cgroup_kill),
         ("appliance", "syslog", 1, kill),
         ("quiet", "journal", 1, "I/O error, dev fd0, sector 0 op 0x0:(READ) flags 0x0"),
@@ -379,7 +391,8 @@ fn the_default_rules_tell_kernel_faults_from_noise() {
     }
     assert_eq!(
         all,
-        "DiskIoErrors: disk nvme\nFilesystemCorrupt: btrfs ext4 xfs\nOomKills: appliance loop\n"
+        "DiskIoErrors: disk nvme\nFilesystemCorrupt: btrfs ext4 xfs\nFilesystemShutDown: down\n\
+         SoftLockup: stuck\nOomKills: appliance loop\n"
     );
 }
 

@@ -35,8 +35,8 @@ export const CLUSTER_ROWS = [
       });
       await step("they all start", () => [absent, ...hosts].map((daemon) => daemon.start()), {
         expect: [
-          resolved("BrokerDown", 120, { broker: absent.id }),
-          ...HOSTS.map((instance) => resolved("HostLost", 210, { instance })),
+          resolved("BrokerDown", 300, { broker: absent.id }),
+          ...HOSTS.map((instance) => resolved("HostLost", 330, { instance })),
         ],
       });
     },
@@ -155,6 +155,6 @@ async function runLeaderLoss(installation, step, { failure, fail, repair }) {
 
   const { leader } = await installation.roles();
   await step(failure, () => fail(leader), { expect: [firing("BrokerDown", 195, { broker: leader.id })] });
-  await step("it returns", () => repair(leader), { expect: [resolved("BrokerDown", 90, { broker: leader.id })] });
+  await step("it returns", () => repair(leader), { expect: [resolved("BrokerDown", 270, { broker: leader.id })] });
   await drainQueue(step, queue, 150);
 }

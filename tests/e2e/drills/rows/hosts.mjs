@@ -3,7 +3,7 @@
 import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { FAST_CLOCK_ALERTS } from "../support/clock.mjs";
-import { LoopDisk } from "../support/disks.mjs";
+import { LoopDisk, MemoryDisk } from "../support/disks.mjs";
 import { causeOomKills } from "../support/memory.mjs";
 import { firing, resolved } from "../support/timeline.mjs";
 
@@ -19,7 +19,7 @@ export const HOST_ROWS = [
     async run(installation, step) {
       const host = await installation.startHost("web-1");
       await step("web-1 is killed", () => host.kill(), { expect: [firing("HostLost", 180, WEB_1)] });
-      await step("it starts", () => host.start(), { expect: [resolved("HostLost", 120, WEB_1)] });
+      await step("it starts", () => host.start(), { expect: [resolved("HostLost", 240, WEB_1)] });
     },
   },
   {
@@ -29,7 +29,7 @@ export const HOST_ROWS = [
     async run(installation, step) {
       const host = await installation.startHost("web-1");
       await step("web-1 gets SIGSTOP", () => host.pause(), { expect: [firing("HostLost", 180, WEB_1)] });
-      await step("it continues", () => host.resume(), { expect: [resolved("HostLost", 120, WEB_1)] });
+      await step("it continues", () => host.resume(), { expect: [resolved("HostLost", 240, WEB_1)] });
     },
   },
   {
@@ -46,7 +46,34 @@ export const HOST_ROWS = [
 
       clock.speedUp();
       await step("a file system fills up", () => disk.fill(), { expect: [firing("DiskFull", 10 * MINUTE_S, labels)] });
-      await step("space is freed", () => disk.free(), { expect: [resolved("DiskFull", 25 * MINUTE_S, labels)] });
+      await step("it becomes read-only", () => disk.remount("ro"), {
+        expect: [firing("FilesystemReadOnly", 10 * MINUTE_S, labels)],
+        lastsS: 25 * MINUTE_S,
+      });
+
+      const repair = () => {
+        disk.remount("rw");
+        disk.free();
+      };
+      await step("it is remounted, and space is freed", repair, {
+        expect: ["DiskFull", "FilesystemReadOnly"].map((name) => resolved(name, 25 * MINUTE_S, labels)),
+      });
+    },
+  },
+  {
+    name: "run-directory-full",
+    setups: ["strobe-1"],
+    minutes: 4,
+    options: { hasFakeClock: true },
+    allowed: FAST_CLOCK_ALERTS,
+    async run(installation, step) {
+      const [{ clock }] = installation.brokers;
+      const disk = new MemoryDisk("/run");
+      await installation.startHost("web-1", { clock });
+
+      clock.speedUp();
+      await step("/run fills up", () => disk.fill(), { expect: [firing("RunDirectoryFull", 12 * MINUTE_S, WEB_1)] });
+      await step("space is freed", () => disk.free(), { expect: [resolved("RunDirectoryFull", 12 * MINUTE_S, WEB_1)] });
     },
   },
   {
@@ -71,10 +98,10 @@ export const HOST_ROWS = [
         host.start();
       };
       await step("it returns with a read-only file system", returnReadOnly, {
-        expect: [resolved("HostLost", 120, WEB_1), firing("FilesystemReadOnly", 270, labels)],
+        expect: [resolved("HostLost", 240, WEB_1), firing("FilesystemReadOnly", 270, labels)],
       });
       await step("that is remounted", () => disk.remount("rw"), {
-        expect: [resolved("FilesystemReadOnly", 120, labels)],
+        expect: [resolved("FilesystemReadOnly", 300, labels)],
       });
     },
   },
@@ -91,7 +118,7 @@ export const HOST_ROWS = [
         expect: [firing("FilesystemReadOnly", 270, labels)],
       });
       await step("it is remounted", () => disk.remount("rw"), {
-        expect: [resolved("FilesystemReadOnly", 120, labels)],
+        expect: [resolved("FilesystemReadOnly", 300, labels)],
       });
     },
   },
@@ -129,7 +156,7 @@ export const HOST_ROWS = [
       await step("a Nagios plugin is critical", () => setExitCode(2), {
         expect: [firing("CommandFailing", 375, WEB_1)],
       });
-      await step("it is OK", () => setExitCode(0), { expect: [resolved("CommandFailing", 75, WEB_1)] });
+      await step("it is OK", () => setExitCode(0), { expect: [resolved("CommandFailing", 255, WEB_1)] });
     },
   },
 ];

@@ -23,7 +23,7 @@ export const JOB_ROWS = [
       });
 
       const runRegularly = () => jobs.map((job) => setInterval(job.report, 5000));
-      await step("both run", runRegularly, { expect: jobs.map((job) => resolved("CheckFailing", 90, job.labels)) });
+      await step("both run", runRegularly, { expect: jobs.map((job) => resolved("CheckFailing", 270, job.labels)) });
     },
   },
   {
@@ -36,7 +36,7 @@ export const JOB_ROWS = [
       await step("a job exits with 3", () => backup.report(3), {
         expect: [firing("CheckFailing", JOB_FAILING_S, labels)],
       });
-      await step("its next run succeeds", () => backup.report(), { expect: [resolved("CheckFailing", 90, labels)] });
+      await step("its next run succeeds", () => backup.report(), { expect: [resolved("CheckFailing", 270, labels)] });
     },
   },
   {

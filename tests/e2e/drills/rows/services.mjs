@@ -31,7 +31,7 @@ export const SERVICE_ROWS = [
       await step("the shop fails", () => shop.fail(), { expect: [firing("CheckFailing", withinS, shop.labels)] });
       await step("the blog fails too", () => blog.fail(), { expect: [firing("CheckFailing", withinS, blog.labels)] });
       await step("both recover", () => [shop, blog].map((site) => site.recover()), {
-        expect: [shop, blog].map((site) => resolved("CheckFailing", 120, site.labels)),
+        expect: [shop, blog].map((site) => resolved("CheckFailing", 300, site.labels)),
       });
     },
   },
@@ -44,7 +44,35 @@ export const SERVICE_ROWS = [
       await step("the shop answers 503", () => shop.fail(), {
         expect: [firing("CheckFailing", CHECK_FAILING_S, shop.labels)],
       });
-      await step("it recovers", () => shop.recover(), { expect: [resolved("CheckFailing", 90, shop.labels)] });
+      await step("it recovers", () => shop.recover(), { expect: [resolved("CheckFailing", 270, shop.labels)] });
+    },
+  },
+  {
+    name: "site-comes-and-goes",
+    setups: ["strobe-1"],
+    minutes: 14,
+    async run({ brokers: [broker] }, step) {
+      const shop = await startCheckedSite(broker, "shop");
+      await step("the shop fails 3 of 4 requests", () => shop.passOneIn(4), {
+        expect: [firing("CheckFailing", 450, shop.labels)],
+      });
+      await step("it fails 8 of 9", () => shop.passOneIn(9), { lastsS: 5 * MINUTE_S });
+      await step("it recovers", () => shop.passOneIn(1), { expect: [resolved("CheckFailing", 270, shop.labels)] });
+    },
+  },
+  {
+    name: "host-lost-silenced",
+    setups: ["strobe-1"],
+    minutes: 5,
+    async run(installation, step) {
+      const [broker] = installation.brokers;
+      const host = await installation.startHost("web-1");
+      const shop = await startCheckedSite(broker, "web-1");
+      await broker.command("silence", "add", "HostLost", "--for=1h", "--comment=drill");
+
+      await step("web-1 dies with its site", () => Promise.all([host.kill(), shop.fail()]), {
+        expect: [firing("CheckFailing", 270, shop.labels)],
+      });
     },
   },
   {
@@ -65,7 +93,7 @@ export const SERVICE_ROWS = [
         expect: alerts.map((labels) => firing("CheckFailing", CHECK_FAILING_S, labels)),
       });
       await step("one recovers, and the other's check is paused", () => Promise.all([shop.recover(), blog.pause()]), {
-        expect: alerts.map((labels) => resolved("CheckFailing", 90, labels)),
+        expect: alerts.map((labels) => resolved("CheckFailing", 270, labels)),
       });
     },
   },
@@ -84,7 +112,7 @@ export const SERVICE_ROWS = [
         expect: [...onMissingData(firing), firing("HostLost", 195, labels)],
       });
       await step("it starts", () => queue.start(), {
-        expect: [...onMissingData(resolved), resolved("HostLost", 135, labels)],
+        expect: [...onMissingData(resolved), resolved("HostLost", 255, labels)],
       });
     },
   },
@@ -138,6 +166,10 @@ async function startCheckedSite(broker, name, ...flags) {
     pause: () => broker.command("checks", "pause", ...address),
     fail() {
       site.status = 503;
+    },
+    passOneIn(count) {
+      let requests = 0;
+      Object.defineProperty(site, "status", { get: () => (++requests % count === 0 ? 200 : 503), configurable: true });
     },
     recover() {
       site.status = 200;

@@ -12,8 +12,8 @@ const forEachSender = (expectation, withinS) =>
   SENDERS.map((instance) => expectation("QueueTooLong", withinS, { instance }));
 /** Longer than the 5 minutes after which a series without samples disappears. */
 const OUTAGE_S = 340;
-/** Alerts are held for 90 s after the repair, and BrokerDiskFull keeps firing for a minute. */
-const RECOVERY_S = 210;
+/** Alerts are held for 90 s after the repair, and BrokerDiskFull and HostLost keep firing for 3 minutes. */
+const RECOVERY_S = 330;
 
 const FULL = { failure: "the disk fills up", fail: (disk) => disk.fill(), repair: (disk) => disk.free() };
 const FROZEN = { failure: "the disk hangs", fail: (disk) => disk.freeze(), repair: (disk) => disk.thaw() };
@@ -148,7 +148,7 @@ export const STORAGE_ROWS = [
       const { redis } = installation;
       await installation.startHost("web-1");
       await step("Redis is killed", () => redis.kill(), { expect: [firing("RedisAway", 390)] });
-      await step("Redis starts", () => redis.start(), { expect: [resolved("RedisAway", 150)] });
+      await step("Redis starts", () => redis.start(), { expect: [resolved("RedisAway", 270)] });
     },
   },
   {
@@ -169,7 +169,7 @@ export const STORAGE_ROWS = [
       await step("the archive becomes read-only", () => archive.remount("ro"), {
         expect: [firing("ArchiveFailing", 390)],
       });
-      await step("it is writable again", () => archive.remount("rw"), { expect: [resolved("ArchiveFailing", 150)] });
+      await step("it is writable again", () => archive.remount("rw"), { expect: [resolved("ArchiveFailing", 330)] });
     },
   },
 ];

@@ -12,11 +12,11 @@ export const FREE_MIN_BYTES = 256 * MIB;
 /** It leaves room for copies, which keep twice `free_min` free. */
 const DISK_BYTES = 1024 * MIB;
 
-/** A tmpfs. No default rule covers those, so the drill's agents raise no alert for a broker's disk. */
+/** A tmpfs. Default rules cover only that of /run, so the drill's agents raise no alert for a broker's disk. */
 export class MemoryDisk {
   constructor(path) {
     this.path = path;
-    mkdirSync(path);
+    mkdirSync(path, { recursive: true });
     system("mount", "-t", "tmpfs", "-o", `size=${DISK_BYTES}`, "drill", path);
   }
 

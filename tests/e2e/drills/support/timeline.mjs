@@ -13,7 +13,7 @@ const HEARTBEAT_GAP_S_MAX = 45;
 const MACHINE_ALERTS = new RegExp(
   "^(Disk(Full|FullSoon|Failing|Errors|WornOut)|Memory(Exhausted|Errors)|SwapStorm|Raid(Degraded|Failed)|" +
     "FlashWornOut|LinkErrors|BondDegraded|Overheating|(Fan|PowerSupply|SystemdUnit)Failed|Undervoltage|" +
-    "HardwareNotWatched|Container.*)$",
+    "LinkLost|MountUnresponsive|RunDirectoryFull|FileHandlesExhausted|HardwareNotWatched|Container.*)$",
 );
 
 /** @typedef {{ status: string, name: string, withinS: number, labels: Record<string, string> }} Expectation */

@@ -6,7 +6,17 @@ import { NODE_IP } from "./api-server.mjs";
 import { applyConfigMap, mountedConfigMap } from "./brokers.mjs";
 
 /** The agent sees the real machine's disks and memory. Every other alert counts, also those about containers. */
-const MACHINE_ALERTS = ["DiskFull", "DiskFullSoon", "DiskFailing", "MemoryExhausted", "SwapStorm", "RaidDegraded"];
+const MACHINE_ALERTS = [
+  "DiskFull",
+  "DiskFullSoon",
+  "DiskFailing",
+  "MemoryExhausted",
+  "SwapStorm",
+  "RaidDegraded",
+  "LinkLost",
+  "MountUnresponsive",
+  "RunDirectoryFull",
+];
 
 export class Notifications {
   /** The `broker` values that send all alerts to the webhook. */

@@ -1,4 +1,4 @@
-# The rules for memory, bonds, systemd units and unwatched hardware. Run it with `strobe rules test`. Each host is one
+# The rules for memory, links, mounts, systemd units and unwatched hardware. Run it with `strobe rules test`. Each host is one
 # case, and is named after it.
 rule_files: [../default.yml]
 evaluation_interval: 2m
@@ -80,6 +80,40 @@ tests:
       - {expr: 'count by (instance) (ALERTS{alertname="BondDegraded", alertstate="firing"})', eval_time: 60m, exp_samples: *bonds}
       - {expr: ALERTS, eval_time: 66m, exp_samples: []}
 
+  - name: a lost link and a dead mount fire, and those that never worked stay quiet
+    interval: 1m
+    input_series:
+      - {series: 'node_network_carrier{instance="cable",device="eth1"}', values: 1x14 0x20}
+      - {series: 'node_network_receive_bytes_total{instance="cable",device="eth1"}', values: 5e9x35}
+      - {series: 'node_network_iface_id{instance="cable",device="eth1"}', values: 3x35}
+      - {series: 'node_network_iface_link{instance="cable",device="eth1"}', values: 3x35}
+      - {series: 'node_filesystem_device_error{instance="nfs",mountpoint="/srv"}', values: 0x14 1x20}
+      # node_exporter puts the error into a label.
+      - {series: 'node_filesystem_device_error{instance="nfs:9100",mountpoint="/srv"}', values: 0x14 stale}
+      - {series: 'node_filesystem_device_error{instance="nfs:9100",mountpoint="/srv",device_error="mountpoint timeout"}', values: _x15 1x20}
+      # These stay quiet: a VLAN of the lost link, a spare port, a port that was taken down, a forbidden mount, and the
+      # neighbour of a dead one.
+      - {series: 'node_network_carrier{instance="cable",device="eth1.7"}', values: 1x14 0x20}
+      - {series: 'node_network_receive_bytes_total{instance="cable",device="eth1.7"}', values: 5e9x35}
+      - {series: 'node_network_iface_id{instance="cable",device="eth1.7"}', values: 4x35}
+      - {series: 'node_network_iface_link{instance="cable",device="eth1.7"}', values: 3x35}
+      - {series: 'node_network_carrier{instance="spare",device="eth1"}', values: 0x35}
+      - {series: 'node_network_receive_bytes_total{instance="spare",device="eth1"}', values: 0x35}
+      - {series: 'node_network_iface_id{instance="spare",device="eth1"}', values: 3x35}
+      - {series: 'node_network_iface_link{instance="spare",device="eth1"}', values: 3x35}
+      - {series: 'node_network_carrier{instance="down",device="eth1"}', values: 1x14 stale}
+      - {series: 'node_network_receive_bytes_total{instance="down",device="eth1"}', values: 5e9x35}
+      - {series: 'node_filesystem_device_error{instance="nfs",mountpoint="/root/private"}', values: 1x35}
+      - {series: 'node_filesystem_device_error{instance="nfs",mountpoint="/home"}', values: 0x15 1 0x18}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (last_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 34m
+        exp_samples: &dead
+          - {labels: '{alertname="LinkLost",instance="cable"}', value: 1}
+          - {labels: '{alertname="MountUnresponsive",instance="nfs"}', value: 1}
+          - {labels: '{alertname="MountUnresponsive",instance="nfs:9100"}', value: 1}
+      - {expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})', eval_time: 34m, exp_samples: *dead}
+
   - name: a failed unit has one alert until it is reset, and transient units have none
     interval: 1m
     input_series:
@@ -107,6 +141,16 @@ tests:
           - {labels: '{name="postgresql@14-main.service"}', value: 16}
           - {labels: '{name="ceph-osd@3.service"}', value: 16}
           - {labels: '{name="run-backup.service"}', value: 16}
+
+  - name: a helper that crashes has not repaired the BMC
+    interval: 1m
+    input_series:
+      - {series: 'strobe_hardware_up{instance="a"}', values: 1x15 0x25}
+      - {series: 'ipmi_up{instance="a",collector="ipmi"}', values: 0x15 stale}
+    promql_expr_test:
+      - expr: count by (cause) (ALERTS{alertstate="firing"})
+        eval_time: 40m
+        exp_samples: [{labels: '{cause="bmc"}', value: 1}, {labels: '{cause="helper"}', value: 1}]
 
   - name: hardware that is not watched has one alert for each cause
     interval: 1m

@@ -1,5 +1,6 @@
 //! The default rules over a simulated week, and the things that each of them has to have.
 
+mod courses;
 mod server;
 mod week;
 
@@ -189,7 +190,7 @@ fn an_outage_is_one_alert_while_its_reason_changes_and_ends_with_it() {
     });
     assert_eq!(
         Vec::from_iter(spans),
-        [("CheckFailing", 11, Some(30)), ("ProbeFailing", 52, Some(65))]
+        [("CheckFailing", 11, Some(30)), ("ProbeFailing", 52, Some(67))]
     );
     assert_eq!(rules[0].firings[0].labels.value("team"), "shop");
 }

@@ -31,6 +31,8 @@ const TOPICS = [
 const LOG_RULE_TOPICS = new Map([
   ["DiskIoErrors", "disk"],
   ["FilesystemCorrupt", "filesystem"],
+  ["FilesystemShutDown", "filesystem"],
+  ["SoftLockup", "cpu"],
   ["OomKills", "memory"],
 ]);
 

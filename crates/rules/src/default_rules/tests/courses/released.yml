@@ -1,0 +1,1197 @@
+# The rules that are on from the start. Each means that a person has to do something.
+# No window over a host's series is longer than three minutes: the past is read with `offset`, which costs
+# the same however far back it looks.
+# With agent.send_interval the last minute may be missing, which lowers a rate. So rates end a minute ago.
+# `keep_unknown_for` makes the alerts of a lost host wait for it, so that it raises only HostLost.
+# Templates have no arithmetic. To round a duration, `parseDuration` adds half of its largest unit, and the rest is cut off.
+groups:
+  - name: strobe-reachability
+    interval: 15s
+    keep_unknown_for: auto
+    rules:
+      - alert: HostLost
+        # A reboot is over before this fires, and a host that comes and goes stays one alert.
+        # In Kubernetes, one failure takes down several targets. No alert begins for those of a node whose agent is
+        # lost, for cAdvisor while its kubelet is down, or for a pod in a crash loop. KubeletUnverified and
+        # PodsNotWatched report the other targets that are left out. A monitor can give its targets a node's name,
+        # but they keep their namespace, and so never count as its agent.
+        expr: |-
+          up{job!="strobe-kubernetes"} == 0
+          unless (up{job=~"kubelet|cadvisor"} and on (node) label_replace(strobe_kubelet_verified{namespace=""} == 0, "node", "$1", "instance", "(.+)"))
+          unless (
+            (
+              up{job=~"kubelet|cadvisor|pods", node!=""}
+                and on (node) label_replace(up{job!~"kubelet|cadvisor|pods", instance!~".*:.*", namespace=""} == 0, "node", "$1", "instance", "(.+)")
+              or (up{job="cadvisor"} or up{job="kubelet", metrics_path=~"/metrics/.+"})
+                and on (cluster, instance) up{job="kubelet", metrics_path=~"/metrics|", namespace=~"kube-system|"} == 0
+              or up{pod!=""} and on (cluster, namespace, pod) ALERTS{alertname="PodCrashLooping"}
+            )
+            unless on (cluster, job, instance, metrics_path) ALERTS{alertname="HostLost", alertstate="firing"}
+          )
+        for: 2m
+        keep_firing_for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            {{ if $labels.agent_host }}Target {{ $labels.job }} on {{ $labels.agent_host }} ({{ $labels.instance }})
+            {{- else if or (match "^(pods)?$" $labels.job) (and (match "^(node|node-exporter|strobe-check)$" $labels.job) (not (match ":" $labels.instance))) }}{{ $labels.instance }}
+            {{- else }}Target {{ $labels.job }} on {{ $labels.instance }}{{ end }}
+            {{- if and $labels.pod (ne $labels.job "pods") }} (pod {{ $labels.namespace }}/{{ $labels.pod }}){{ end }} is down or unreachable
+          description: 'Check its power, network and agent or, for a scrape target, its error under Targets. If it was decommissioned, retire it.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=HostLost'
+
+      - alert: CheckFailing
+        # Without its own job, a check belongs to the host of its name, and is held back while that is lost. With
+        # the strikes before it, the minute outlasts a reboot.
+        # The latest reason is joined for the message. It is no label of the alert, so one outage stays one alert.
+        # strobe_check_info has the labels of the check and of its host. It is 0 for those that it had before a change.
+        expr: |-
+          (
+            max without (job) (strobe_check_info) * on (instance, check) group_left (reason) (
+              sgn(topk by (instance, check) (1, timestamp(strobe_check_reason)))
+                * on (instance, check) group_left () max by (instance, check) (strobe_check_down)
+              or on (instance, check) max by (instance, check) (strobe_check_down)
+            )
+            or on (instance, check) max without (job) (strobe_check_down)
+          ) == 1
+        for: 1m
+        labels: {severity: critical, reason: ''}
+        annotations:
+          summary: '{{ if match "^job:" $labels.check }}The job {{ reReplaceAll "^job:" "" $labels.check }}{{ if ne $labels.check (printf "job:%s" $labels.instance) }} on {{ $labels.instance }}{{ end }}{{ else if eq (reReplaceAll "^https?://([^/:?]+).*" "$1" $labels.check) $labels.instance }}{{ $labels.check }}{{ else }}Check {{ $labels.check }} on {{ $labels.instance }}{{ end }} is failing{{ with $labels.reason }}: {{ . }}{{ end }}'
+          description: 'Check the service. The Checks page has its history.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=CheckFailing'
+
+      - alert: ProbeFailing
+        # The value is the HTTP status, or 0 without one. Strobe's own checks raise CheckFailing instead.
+        expr: (probe_success{job!="strobe-check"} == 0) + (probe_http_status_code{job!="strobe-check"} or probe_success{job!="strobe-check"})
+        for: 2m
+        keep_firing_for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The probe of {{ $labels.instance }} is failing: {{ if gt $value 0.0 }}status {{ $value }}{{ else }}no valid response{{ end }}'
+          description: 'Check the service. The page of blackbox_exporter has the log of each failed probe.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=ProbeFailing'
+
+      - alert: CommandFailing
+        # A Nagios plugin exits with 2 for critical and 3 for unknown.
+        expr: strobe_exec_status >= 2 or strobe_exec_up == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Command {{ $labels.command }} on {{ $labels.instance }} is failing'
+          description: 'Run it on that host as the agent user and check its output.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=CommandFailing'
+
+  - name: strobe-capacity
+    interval: 1m
+    keep_unknown_for: auto
+    rules:
+      - alert: DiskFullSoon
+        # Losing a fifth of the free space in an hour leaves four more hours. It must still be shrinking, which a
+        # finished backup is not. `topk` keeps one of the bind mounts of a device. As in df, blocks that are
+        # reserved for root are neither used nor available; some senders drop the free bytes that tell of them.
+        expr: |-
+          node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} / (
+            node_filesystem_size_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} - node_filesystem_free_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"}
+              + node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"}
+            or node_filesystem_size_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"}
+          ) < 0.1
+          and 5 * node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} < 4 * node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} offset 1h
+          and node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} < node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} offset 10m
+          and topk by (instance, device) (1, 0 * node_filesystem_size_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"})
+        for: 15m
+        keep_firing_for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.mountpoint }} on {{ $labels.instance }} will be full within 4 hours'
+          description: '{{ $value | humanizePercentage }} is free. Find what is writing, and free or add space.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=DiskFullSoon'
+
+      - alert: DiskFull
+        # One per cent of a large archive is still plenty of room. That exception ends when the threshold is raised.
+        expr: |-
+          (
+            (node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} / (
+                node_filesystem_size_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} - node_filesystem_free_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"}
+                  + node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"}
+                or node_filesystem_size_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"}
+              ) < 0.01
+              and node_filesystem_avail_bytes{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} * (0.01 <= bool 1 / 100) < 5e9)
+            or node_filesystem_files_free{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} / node_filesystem_files{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} < 0.01
+          )
+          and topk by (instance, device) (1, node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} == 0)
+        for: 3m
+        keep_firing_for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.mountpoint }} on {{ $labels.instance }} is {{ if ge $value 0.01 }}low on space{{ else }}out of space or inodes{{ end }}'
+          description: '{{ $value | humanizePercentage }} is left. Free or add space now.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=DiskFull'
+
+      - alert: FilesystemReadOnly
+        # A change counts, so mounts that are read-only by design stay quiet, also if an update has opened
+        # them for a moment. The alert then holds itself until the mount is writable. A host that was off is
+        # compared with earlier times, a new one with its last minutes, and an agent knows from fstab what was meant.
+        expr: |-
+          topk by (instance, device) (1,
+            node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} == 1
+            and on (instance, device, mountpoint) (
+              (
+                node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} offset 15m
+                  or node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} offset 30m
+                  or node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} offset 2h
+                  or node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} offset 1d
+                  or min_over_time(node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"}[3m] offset 1m)
+              ) == 0
+                unless node_filesystem_readonly{fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"} offset 2h == 1
+              or strobe_filesystem_readonly_unexpected
+              or last_over_time(ALERTS{alertname="FilesystemReadOnly", alertstate="firing"}[1h])
+            )
+          )
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.mountpoint }} on {{ $labels.instance }} has become read-only'
+          description: 'The kernel does this after an error. Check dmesg before remounting it.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=FilesystemReadOnly'
+
+      - alert: MemoryExhausted
+        # A container at its own limit stalls and is killed too, while the host has memory to spare.
+        # The kernel counts ZFS' ARC as used, but ZFS gives it back down to its minimum size.
+        expr: |-
+          min_over_time(node_memory_MemAvailable_bytes[3m]) / node_memory_MemTotal_bytes < 0.1
+          and (
+            rate(node_pressure_memory_stalled_seconds_total[3m]) > 0.2
+            or rate(node_pressure_memory_stalled_seconds_total[3m] offset 1m) > 0.2
+            or increase(node_vmstat_oom_kill[3m]) > 0
+          )
+          unless (min_over_time(node_memory_MemAvailable_bytes[3m]) + min_over_time(node_zfs_arc_size[3m]) - node_zfs_arc_c_min)
+            / node_memory_MemTotal_bytes >= 0.1
+        keep_firing_for: 30m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} is out of memory: processes are stalling or being killed'
+          description: 'Find the process that grew, and restart or limit it. dmesg lists the killed processes.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=MemoryExhausted'
+
+      - alert: ServiceCertificateEnding
+        # Automatic renewal has failed if the last week has begun, or the last sixth of a short lifetime. An end of 0 is
+        # that of a certificate which has not been issued. A verified chain leaves out the stale ones that a site may send.
+        expr: |-
+          strobe_check_certificate_expiry_timestamp_seconds - time() < clamp_max(
+            (strobe_check_certificate_lifetime_seconds < 42 * 86400) / 6 or strobe_check_certificate_lifetime_seconds, 7 * 86400
+          )
+          or (
+            probe_ssl_last_chain_expiry_timestamp_seconds{job!="strobe-check"} > 0
+            or probe_ssl_earliest_cert_expiry{job!="strobe-check"} > 0
+            or ssl_verified_cert_not_after{chain_no="0"} > 0
+            or certmanager_certificate_expiration_timestamp_seconds > 0
+          ) - time() < 7 * 86400
+            unless 6 * (ssl_verified_cert_not_after - time()) > (ssl_verified_cert_not_after - ssl_verified_cert_not_before < 42 * 86400)
+            unless certmanager_certificate_renewal_timestamp_seconds > time()
+        for: 10m
+        keep_firing_for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The certificate of {{ or (and $labels.check $labels.endpoint) $labels.name $labels.instance }}
+            {{ if le $value 0.0 }}has expired{{ else if lt $value 60.0 }}expires within a minute{{ else }}expires in
+            {{ printf (or (and (ge $value 86400.0) "12h%.0fs") (and (ge $value 3600.0) "30m%.0fs") "%.0fs30000ms") $value | parseDuration | humanizeDuration
+            | reReplaceAll "d .*" " days" | reReplaceAll "h .*" " hours" | reReplaceAll "m .*" " minutes" | reReplaceAll "^(1 .*)s" "$1" }}{{ end }}
+          description: 'Renew it and reload the service.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=ServiceCertificateEnding'
+
+  - name: strobe-hardware
+    interval: 2m
+    keep_unknown_for: auto
+    rules:
+      - alert: SwapStorm
+        # Pages that only go out are housekeeping, and swap that nobody waits for (zram) does no harm.
+        expr: |-
+          rate(node_vmstat_pswpin[2m] offset 1m) > 250 and rate(node_vmstat_pswpout[2m] offset 1m) > 250
+          unless rate(node_pressure_memory_waiting_seconds_total[2m] offset 1m) < 0.1
+        for: 10m
+        keep_firing_for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} is swapping heavily'
+          description: 'Its processes need more memory than is available. Stop or move one.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=SwapStorm'
+
+      - alert: RaidDegraded
+        # A scrub leaves all disks active. md counts a disk that is gone as active until a request to it fails. An array
+        # that goes on to fail has not recovered, so the alert holds itself.
+        expr: |-
+          node_md_disks_required - ignoring (state) node_md_disks{state="active"} > 0
+          or max without (state) (node_zfs_zpool_state{state="degraded"}) > 0
+          or strobe_btrfs_devices_missing > 0
+          or (strobe_md_disks_missing > 0 unless (strobe_md_broken == 1 or strobe_md_inactive == 1))
+          or (strobe_md_broken == 1 or strobe_md_inactive == 1 or max without (state) (node_zfs_zpool_state{state=~"suspended|faulted|unavail"}) == 1)
+            and ignoring (alertname, alertstate, severity) ALERTS{alertname="RaidDegraded", alertstate="firing"}
+        for: 2m
+        # An array that is gone, as after a reboot at which it did not start, has not been repaired.
+        keep_unknown_for: 1d
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ with $labels.uuid }}The btrfs file system {{ . }}{{ else }}RAID array {{ $labels.device }}{{ $labels.zpool }}{{ end }} on {{ $labels.instance }} has lost a disk'
+          description: 'Verify your backups, then replace the disk.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=RaidDegraded'
+
+      - alert: RaidFailed
+        # node_md_state is of no use here: the container of a healthy IMSM array is inactive too.
+        expr: |-
+          strobe_md_broken == 1
+          or strobe_md_inactive == 1
+          or max without (state) (node_zfs_zpool_state{state=~"suspended|faulted|unavail"}) == 1
+        for: 2m
+        keep_unknown_for: 1d
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ with $labels.zpool }}ZFS pool {{ . }} on {{ $labels.instance }} is suspended or has failed{{ else }}RAID array {{ $labels.device }} on {{ $labels.instance }} is broken or did not assemble{{ end }}'
+          description: 'Its data is unavailable. Check cables and power first, and do not create it anew.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=RaidFailed'
+
+      - alert: DiskFailing
+        # A disk that is merely busy completes requests; fstrim completes only discards.
+        # From SMART come a failed verdict, a drive that has stopped answering, and a failed drive that has vanished
+        # within a day. An NVMe drive also fails its verdict while it is hot, which for strobe-hardware is Overheating.
+        # The sources name a drive differently (nvme0, nvme0n1, /dev/nvme0), and the first to fire keeps the alert.
+        expr: |-
+          (
+            rate(node_disk_io_time_seconds_total{device=~"(sd|vd|xvd|nvme|mmcblk).*"}[2m] offset 1m) > 0.9
+            and rate(node_disk_reads_completed_total{device=~"(sd|vd|xvd|nvme|mmcblk).*"}[2m] offset 1m)
+              + rate(node_disk_writes_completed_total{device=~"(sd|vd|xvd|nvme|mmcblk).*"}[2m] offset 1m) < 1
+            unless rate(node_disk_discards_completed_total{device=~"(sd|vd|xvd|nvme|mmcblk).*"}[2m] offset 1m) > 0
+          )
+          or node_nvme_info{state="dead"}
+          or (
+            (
+              (smartctl_device_smart_status == 0 unless (smartctl_device_critical_warning == 2 and on (instance, job) strobe_hardware_up))
+              or max without (state, serial_number) (strobe_drive_state{state="hanging"})
+              or max without (state, serial_number) (strobe_drive_state{state="error"})
+                and on (instance, device) (smartctl_device_smart_status or ALERTS{alertname="DiskFailing", alertstate="firing"})
+              or (smartctl_device_smart_status offset 30m or smartctl_device_smart_status offset 1d)
+                and ignoring (alertname, alertstate, severity) ALERTS{alertname="DiskFailing", alertstate="firing"}
+                unless smartctl_device_smart_status
+            )
+            unless on (instance, device) (
+              (
+                node_nvme_info{state="dead"}
+                or label_replace(smartmon_device_smart_healthy == 0, "device", "$1", "disk", "/dev/(.+)")
+                or label_replace(smartmon_device_smart_healthy == 0, "device", "$1", "device", "/dev/(.+)")
+                or group by (instance, device) (label_replace(
+                  label_replace(ALERTS{alertname="DiskFailing", device=~"nvme.+n.+"}, "block_device", "$1", "device", "(.*)"),
+                  "device", "$1", "device", "(nvme[0-9]+).*"
+                ))
+              )
+              unless on (instance, device) ALERTS{alertname="DiskFailing", alertstate="firing", state!="dead"}
+            )
+          )
+          or (
+            smartmon_device_smart_healthy == 0
+            unless on (instance, disk) label_replace(ALERTS{alertname="DiskFailing", alertstate="firing", disk=""}, "disk", "/dev/$1", "device", "(.+)")
+            unless on (instance, device) label_replace(ALERTS{alertname="DiskFailing", alertstate="firing", device=~"[a-z].*"}, "device", "/dev/$1", "device", "(.+)")
+          )
+        for: 4m
+        keep_firing_for: 30m
+        labels: {severity: critical}
+        annotations:
+          summary: 'Disk {{ $labels.device }}{{ $labels.disk }} on {{ $labels.instance }} is hanging or reports a failure'
+          description: 'Check dmesg and smartctl, verify your backups, and replace the disk.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=DiskFailing'
+
+      - alert: DiskErrors
+        # Pending sectors are unreadable now, so any count, except the one that a healthy Crucial MX500 shows at times.
+        # The other counters never fall, so only growth counts, and only while the name belongs to the same drive.
+        # ALERTS_FOR_STATE holds the alert for a day where there is less history than that.
+        # It does not begin for a drive that has DiskFailing, or a btrfs that has RaidDegraded.
+        expr: |-
+          (
+            max without (attribute_id, attribute_name, attribute_value_type, attribute_flags_short, attribute_flags_long) (
+              smartctl_device_attribute{attribute_id="197", attribute_value_type="raw"} > 0
+              unless (smartctl_device_attribute{attribute_id="197", attribute_value_type="raw"} == 1 and on (instance, device) smartctl_device{model_name=~".*MX500.*"})
+            )
+            or (
+              sum without (attribute_id, attribute_name, attribute_value_type, attribute_flags_short, attribute_flags_long) (
+                {__name__=~"smartctl_(device_attribute|device_media_errors|scsi_grown_defect_list|(read|write)_total_uncorrected_errors)", attribute_id=~"5|187|198|", attribute_value_type=~"raw|"}
+              )
+              > sum without (attribute_id, attribute_name, attribute_value_type, attribute_flags_short, attribute_flags_long) (
+                {__name__=~"smartctl_(device_attribute|device_media_errors|scsi_grown_defect_list|(read|write)_total_uncorrected_errors)", attribute_id=~"5|187|198|", attribute_value_type=~"raw|"} offset 4m
+              )
+              unless on (instance, device) (smartctl_device unless smartctl_device offset 4m)
+            )
+            or (
+              sum without (attribute_id, attribute_name, attribute_value_type, attribute_flags_short, attribute_flags_long) (
+                {__name__=~"smartctl_(device_attribute|device_media_errors|scsi_grown_defect_list|(read|write)_total_uncorrected_errors)", attribute_id=~"5|187|198|", attribute_value_type=~"raw|"}
+              )
+              > sum without (attribute_id, attribute_name, attribute_value_type, attribute_flags_short, attribute_flags_long) (
+                {__name__=~"smartctl_(device_attribute|device_media_errors|scsi_grown_defect_list|(read|write)_total_uncorrected_errors)", attribute_id=~"5|187|198|", attribute_value_type=~"raw|"} offset 1d
+              )
+              unless on (instance, device) (smartctl_device unless smartctl_device offset 1d)
+            )
+            or sum without (attribute_id, attribute_name, attribute_value_type, attribute_flags_short, attribute_flags_long) (
+              {__name__=~"smartctl_(device_attribute|device_media_errors|scsi_grown_defect_list|(read|write)_total_uncorrected_errors)", attribute_id=~"5|187|198|", attribute_value_type=~"raw|"}
+            ) > 0
+              and ignoring (alertname, severity) time() - ALERTS_FOR_STATE{alertname="DiskErrors"} < 86400
+            or max without (type) (
+              node_btrfs_device_errors_total > node_btrfs_device_errors_total offset 4m
+              or node_btrfs_device_errors_total > node_btrfs_device_errors_total offset 1d
+              or node_btrfs_device_errors_total > 0
+                and ignoring (type, alertname, severity) time() - ALERTS_FOR_STATE{alertname="DiskErrors"} < 86400
+            )
+          )
+          unless on (instance, device) (smartctl_device_smart_status == 0 unless on (instance, device) ALERTS{alertname="DiskErrors", alertstate="firing"})
+          unless on (instance, uuid) (strobe_btrfs_devices_missing > 0 unless on (instance, uuid) ALERTS{alertname="DiskErrors", alertstate="firing"})
+        keep_firing_for: 30m
+        keep_unknown_for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ if $labels.uuid }}Device {{ or $labels.device $labels.devid }} of the btrfs file system {{ $labels.uuid }} on {{ $labels.instance }} has new errors{{ else }}Disk {{ $labels.device }} on {{ $labels.instance }} has unreadable sectors or new media errors{{ end }}'
+          description: 'Verify your backups and run a scrub. Replace the disk if the errors keep growing.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=DiskErrors'
+
+      - alert: DiskWornOut
+        # It does not begin for a drive that has DiskFailing.
+        expr: |-
+          smartctl_device_percentage_used >= 90
+          unless on (instance, device) (smartctl_device_smart_status == 0 unless on (instance, device) ALERTS{alertname="DiskWornOut", alertstate="firing"})
+        keep_unknown_for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: 'SSD {{ $labels.device }} on {{ $labels.instance }} has used {{ $value }} % of its rated endurance'
+          description: 'Plan its replacement. Until then, reduce what is written to it.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=DiskWornOut'
+
+      - alert: FlashWornOut
+        # An eMMC reports its wear in tenths, and warns when it has used 80 % of its spare blocks.
+        expr: max without (type) (strobe_mmc_life_used_ratio) >= 0.8 or strobe_mmc_pre_eol_level > 0
+        labels: {severity: warning}
+        annotations:
+          summary: 'The eMMC {{ $labels.device }} of {{ $labels.instance }} is nearly worn out'
+          description: 'Back it up and plan its replacement. Until then, reduce what is written to it.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=FlashWornOut'
+
+      - alert: MemoryErrors
+        # The counters begin at 0 with each boot, which repairs nothing, so the alert stays for a day. An uncorrectable
+        # error often crashes the host, and no alert begins while that is lost: the offsets find the error afterwards.
+        expr: |-
+          label_replace(
+            max_over_time(node_edac_uncorrectable_errors_total[3m]) > 0
+              or max_over_time(node_edac_uncorrectable_errors_total[3m] offset 15m) > 0
+              or max_over_time(node_edac_uncorrectable_errors_total[3m] offset 2h) > 0,
+            "severity", "critical", "", ""
+          )
+          or ignoring (severity) label_replace(
+            node_edac_correctable_errors_total - node_edac_correctable_errors_total offset 1h >= 100
+              or node_edac_correctable_errors_total - node_edac_correctable_errors_total offset 10m >= 100
+              or increase(node_edac_correctable_errors_total[3m] offset 1m) >= 100,
+            "severity", "warning", "", ""
+          )
+        keep_firing_for: 1d
+        annotations:
+          summary: 'Memory controller {{ $labels.controller }} on {{ $labels.instance }} reports {{ if eq $labels.severity "critical" }}uncorrectable{{ else }}many correctable{{ end }} errors'
+          description: 'Find the module in dmesg or in the event log of the BMC, and replace it.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=MemoryErrors'
+
+      - alert: Overheating
+        # A reading is compared with its limit, because alarm flags latch: coretemp's stays set until the next boot.
+        # Unset limits read 0, 127, 255 or 65261.85 °C, and open inputs 127 °C. On Super I/O chips both can be anything.
+        # A BMC also calls a cold sensor critical, but a margin to a limit is near 0 when its part is hot.
+        # `x != x` is true for NaN: a sensor without a reading holds its alert.
+        expr: |-
+          max without (sensor) (
+            (
+              node_hwmon_temp_celsius >= (node_hwmon_temp_crit_celsius > 50)
+              or node_hwmon_temp_celsius >= (node_hwmon_temp_max_celsius > 50) - 5 and node_hwmon_temp_alarm == 1
+            ) < 126
+            unless on (instance, chip) node_hwmon_chip_names{chip_name=~"nct6.*|it8.*|w83.*|f71.*|f8.*|sch5.*|dme1737|pc87.*|smsc47.*"}
+          )
+          or max without (device) (label_replace(
+            smartctl_device_critical_warning == 2 and on (instance, job) strobe_hardware_up
+              unless on (instance, device) smartctl_device_temperature{temperature_type="current"} < 20,
+            "chip", "nvme_$1", "device", "(.*)"
+          ))
+          or max without (temperature_type) (smartctl_device_temperature{temperature_type="current"})
+            >= max without (temperature_type) (smartctl_device_temperature{temperature_type="drive_trip"} > 50)
+          or ipmi_temperature_state == 2
+            and (ipmi_temperature_celsius >= 20 or ipmi_temperature_state{name=~"(?i).*(margin|mr?gn|dts).*"})
+          or ipmi_sensor_state{type="Temperature"} == 2
+          or (ipmi_temperature_state or ipmi_sensor_state{type="Temperature"}) != 0 != 1
+            and ignoring (alertname, alertstate, severity) last_over_time(ALERTS{alertname="Overheating", alertstate="firing"}[1h])
+        for: 4m
+        keep_firing_for: 10m
+        keep_unknown_for: 1d
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ with $labels.chip }}{{ with printf "node_hwmon_chip_names{instance=%q, chip=%q}" $labels.instance . | query }}{{ . | first | label "chip_name" }} ({{ $labels.chip }}){{ else }}{{ $labels.chip }}{{ end }}{{ else }}{{ if $labels.id }}Sensor {{ $labels.name }}{{ else }}Disk {{ $labels.device }}{{ end }}{{ end }} on {{ $labels.instance }} has reached its temperature limit'
+          description: 'Check the fans, the airflow and the room temperature. Reduce the load until it has cooled.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=Overheating'
+
+      - alert: FanFailed
+        # The BMC's verdict on a fan counts at once. No reading (NaN), an absent fan, lost redundancy and 0 rpm in hwmon
+        # are normal for an empty slot, so they count only after 3 good minutes, and the alert then holds itself.
+        # `!= 0 != 1` leaves critical and NaN. A new alert yields to a better one: that of a redundancy sensor to any,
+        # and that of a status sensor or a second rotor (Fan1B) to the speed sensor with its number.
+        # GPUs, laptops and power supplies stop their fans on purpose, as does a duty cycle under 30 % (77 of 255).
+        expr: |-
+          (
+            (
+              ipmi_fan_speed_state == 2
+              or (ipmi_sensor_state{type="Fan", name!~"(?i).*(pres|redund).*|fans"} == 2 unless strobe_ipmi_present{type="Fan"} == 0)
+              or (ipmi_fan_speed_state or ipmi_sensor_state{type="Fan"}) != 0 != 1
+                and ignoring (alertname, alertstate, severity) (
+                  avg_over_time(ipmi_fan_speed_state[3m] offset 3m) == 0
+                  or avg_over_time(ipmi_fan_speed_state[3m] offset 15m) == 0
+                  or avg_over_time(ipmi_fan_speed_state[3m] offset 1d) == 0
+                  or avg_over_time(ipmi_sensor_state{type="Fan"}[3m] offset 3m) == 0
+                  or avg_over_time(ipmi_sensor_state{type="Fan"}[3m] offset 15m) == 0
+                  or avg_over_time(ipmi_sensor_state{type="Fan"}[3m] offset 1d) == 0
+                  or last_over_time(ALERTS{alertname="FanFailed"}[1h])
+                )
+            )
+            unless on (instance, id) (
+              (
+                ipmi_sensor_state{type="Fan", name=~"(?i).*redund.*|fans"}
+                  and on (instance) ALERTS{alertname="FanFailed", name!~"(?i).*redund.*|fans"}
+                or label_replace(ipmi_sensor_state{type="Fan"} or ipmi_fan_speed_state{name=~".*[0-9]B.*"}, "number", "$1", "name", "[^0-9]*([0-9]+).*")
+                  and on (instance, number) label_replace(
+                    ALERTS{alertname="FanFailed", type!="Fan", name=~".*[0-9].*", name!~".*[0-9]B.*"}, "number", "$1", "name", "[^0-9]*([0-9]+).*"
+                  )
+                or (ipmi_fan_speed_state or ipmi_sensor_state{type="Fan"}) and on (instance) ipmi_chassis_power_state == 0
+              )
+              unless on (instance, id) ALERTS{alertname="FanFailed", alertstate="firing"}
+            )
+          )
+          or (
+            node_hwmon_fan_rpm == 0
+            and ignoring (alertname, alertstate, severity) (
+              (
+                min_over_time(node_hwmon_fan_rpm[3m] offset 3m) > 0
+                or min_over_time(node_hwmon_fan_rpm[3m] offset 15m) > 0
+                or min_over_time(node_hwmon_fan_rpm[3m] offset 1d) > 0
+                or ALERTS{alertname="FanFailed"}
+              )
+              unless on (instance, chip, sensor) label_replace(node_hwmon_pwm < 77, "sensor", "fan$1", "sensor", "pwm(.*)")
+              or last_over_time(ALERTS{alertname="FanFailed", alertstate="firing"}[1h])
+            )
+            unless on (instance, chip) node_hwmon_chip_names{chip_name=~"amdgpu|radeon|nouveau|i915|xe|thinkpad|dell_.*|applesmc|macsmc.*|asus|asusec|hp|cros_ec|acpi_fan|surface_fan|steamdeck.*|system76.*|pwmfan|gpio_fan|corsairpsu"}
+          )
+        for: 4m
+        keep_firing_for: 10m
+        keep_unknown_for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ if $labels.chip }}Fan {{ $labels.sensor }} of {{ $labels.chip }} on {{ $labels.instance }} has stopped{{ else }}Fan sensor {{ $labels.name }} on {{ $labels.instance }} reports a failed or missing fan{{ end }}'
+          description: 'Check the temperatures, then reseat or replace the fan.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=FanFailed'
+
+      - alert: PowerSupplyFailed
+        # As in FanFailed: an absent supply, no reading and lost redundancy are normal for an empty bay, and count only
+        # after 3 good minutes. The state of a pulled supply is often nominal, so strobe_ipmi_present has to tell.
+        # A new alert of a redundancy or power unit sensor yields to any other, and that of a presence sensor to the
+        # status sensor with its number.
+        expr: |-
+          (
+            (ipmi_sensor_state{type="Power Supply", name!~"(?i).*(pres|redund).*|power supplies"} == 2 unless strobe_ipmi_present{type="Power Supply"} == 0)
+            or ipmi_sensor_state{type=~"Power Supply|Power Unit"} != 0 != 1
+              and ignoring (alertname, alertstate, severity) (
+                avg_over_time(ipmi_sensor_state{type=~"Power Supply|Power Unit"}[3m] offset 3m) == 0
+                or avg_over_time(ipmi_sensor_state{type=~"Power Supply|Power Unit"}[3m] offset 15m) == 0
+                or avg_over_time(ipmi_sensor_state{type=~"Power Supply|Power Unit"}[3m] offset 1d) == 0
+                or last_over_time(ALERTS{alertname="PowerSupplyFailed"}[1h])
+              )
+            or strobe_ipmi_present{type="Power Supply"} == 0
+              and ignoring (alertname, alertstate, severity) (
+                min_over_time(strobe_ipmi_present{type="Power Supply"}[3m] offset 3m) == 1
+                or min_over_time(strobe_ipmi_present{type="Power Supply"}[3m] offset 15m) == 1
+                or min_over_time(strobe_ipmi_present{type="Power Supply"}[3m] offset 1d) == 1
+                or last_over_time(ALERTS{alertname="PowerSupplyFailed"}[1h])
+              )
+          )
+          unless on (instance, id) (
+            (
+              (ipmi_sensor_state{type="Power Unit"} or ipmi_sensor_state{type="Power Supply", name=~"(?i).*redund.*|power supplies"})
+                and on (instance) ALERTS{alertname="PowerSupplyFailed", type="Power Supply", name!~"(?i).*redund.*|power supplies"}
+              or label_replace(ipmi_sensor_state{type="Power Supply", name=~"(?i).*pres.*"}, "number", "$1", "name", "[^0-9]*([0-9]+).*")
+                and on (instance, number) label_replace(
+                  ALERTS{alertname="PowerSupplyFailed", name=~".*[0-9].*", name!~"(?i).*pres.*"}, "number", "$1", "name", "[^0-9]*([0-9]+).*"
+                )
+              or (ipmi_sensor_state{type=~"Power Supply|Power Unit"} != ipmi_sensor_state{type=~"Power Supply|Power Unit"})
+                and on (instance) ipmi_chassis_power_state == 0
+            )
+            unless on (instance, id) ALERTS{alertname="PowerSupplyFailed", alertstate="firing"}
+          )
+        for: 4m
+        keep_unknown_for: 1d
+        labels: {severity: critical}
+        annotations:
+          summary: 'Power sensor {{ $labels.name }} (ID {{ $labels.id }}) on {{ $labels.instance }} reports a failed, unplugged or missing power supply'
+          description: 'Check its cord and its feed, then reseat or replace it.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=PowerSupplyFailed'
+
+      - alert: Undervoltage
+        # The flag of a Raspberry Pi lasts 2 s and is read every 15 s, so one sample stands for many dips. Set, it is
+        # 0.001. Other chips have this flag set on unused inputs.
+        expr: |-
+          max without (sensor) (max_over_time(node_hwmon_in_lcrit_alarm_volts[3m] offset 1m)) > 0
+          and on (instance, chip) node_hwmon_chip_names{chip_name="rpi_volt"}
+        keep_firing_for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: 'The supply voltage of {{ $labels.instance }} has dropped too low'
+          description: 'Use a stronger power supply or a shorter cable. Undervoltage corrupts SD cards.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=Undervoltage'
+
+      - alert: BondDegraded
+        # A backup link counts as active. A bond with one link left always fires. Any other may have members that were
+        # never cabled, so it must have had more links, and the alert holds itself until one returns.
+        # A member that has vanished with its card leaves a bond of one.
+        expr: |-
+          node_bonding_active == 1 and node_bonding_slaves > 1
+          or (node_bonding_active < node_bonding_slaves or node_bonding_active == 1)
+            and ignoring (alertname, alertstate, severity) (
+              node_bonding_active < min_over_time(node_bonding_active[3m] offset 3m)
+              or node_bonding_active < min_over_time(node_bonding_active[3m] offset 15m)
+              or node_bonding_active < min_over_time(node_bonding_active[3m] offset 1d)
+              or ALERTS{alertname="BondDegraded"} unless on (instance, master) (
+                node_bonding_active > min_over_time(node_bonding_active[3m] offset 1m)
+                or node_bonding_active > max_over_time(node_bonding_active[3m] offset 1d)
+              )
+            )
+        for: 4m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Bond {{ $labels.master }} on {{ $labels.instance }} has lost a link, and has {{ $value }} left'
+          description: 'Find the link in /proc/net/bonding, and check its cable and its switch port.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=BondDegraded'
+
+      - alert: HardwareNotWatched
+        # strobe-hardware leaves drives and the BMC to an exporter that runs on the host. That exporter counts as
+        # collected if its series have the host's name, without domain and port, or the serial number of one of its drives.
+        expr: |-
+          label_replace(strobe_hardware_up == 0, "cause", "helper", "", "")
+          or (
+            label_replace(max without (device, state, serial_number) (strobe_drive_state{state="denied"}), "cause", "denied", "", "")
+            or label_replace(
+              max without (state, serial_number) (strobe_drive_state{state="error"}) unless on (instance, device) ALERTS{alertname="DiskFailing"},
+              "cause", "drive", "", ""
+            )
+            or label_replace(max without (collector) (ipmi_up{collector="ipmi"}) == 0, "cause", "bmc", "", "")
+            or label_replace(max without (short_name) (
+              label_replace(strobe_hardware_exporter, "short_name", "$1", "instance", "([0-9.]{7,}|[^.:]+).*")
+              unless on (short_name, exporter) label_replace(
+                label_replace(group by (instance) (smartctl_device), "exporter", "smartctl", "", "")
+                  or label_replace(group by (instance) (strobe_drive_state{state="exporter", serial_number!=""} and on (serial_number) smartctl_device), "exporter", "smartctl", "", "")
+                  or label_replace(group by (instance) (ipmi_up), "exporter", "ipmi", "", ""),
+                "short_name", "$1", "instance", "([0-9.]{7,}|[^.:]+).*"
+              )
+            ), "cause", "exporter", "", "")
+          )
+            unless on (instance) strobe_hardware_up == 0
+        for: 10m
+        keep_firing_for: 5m
+        keep_unknown_for: 0s
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ if eq $labels.cause "helper" }}strobe-hardware on {{ $labels.instance }} has stopped reporting
+            {{- else if eq $labels.cause "denied" }}strobe-hardware on {{ $labels.instance }} lacks the rights to read drives
+            {{- else if eq $labels.cause "drive" }}The health of disk {{ $labels.device }} on {{ $labels.instance }} cannot be read
+            {{- else if eq $labels.cause "bmc" }}The BMC of {{ $labels.instance }} does not answer
+            {{- else }}{{ $labels.exporter }}_exporter runs on {{ $labels.instance }}, but its metrics do not arrive{{ end }}
+          description: 'A failure of this hardware would raise no alert.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=HardwareNotWatched'
+
+      - alert: SystemdUnitFailed
+        # The agent's series exists only while its unit is failed. Nobody restarts scopes, the units of systemd-run and
+        # of Podman's health checks, or those of one connection, such as sshd@3-10.0.0.1:22-10.0.0.2:5100.service.
+        expr: |-
+          strobe_systemd_unit_failed{name!~".*[.]scope|run-(r[0-9a-f]+|u?[0-9]+|p[0-9]+-i[0-9]+)[.]service|[0-9a-f]{64}.*|.+@[0-9]+-([0-9_-]+-[0-9]+|.+:[0-9]+-.+:[0-9]+)[.]service"} == 1
+          or on (instance, name) max without (state, type) (
+            node_systemd_unit_state{state="failed", name!~".*[.]scope|run-(r[0-9a-f]+|u?[0-9]+|p[0-9]+-i[0-9]+)[.]service|[0-9a-f]{64}.*|.+@[0-9]+-([0-9_-]+-[0-9]+|.+:[0-9]+-.+:[0-9]+)[.]service"}
+          ) == 1
+        for: 2m
+        keep_firing_for: 4m
+        keep_unknown_for: 0s
+        labels: {severity: warning}
+        annotations:
+          summary: 'Unit {{ $labels.name }} on {{ $labels.instance }} has failed'
+          description: 'See `systemctl status` for the cause. Restart the unit, or clear it with `systemctl reset-failed`.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=SystemdUnitFailed'
+
+      - alert: LinkErrors
+        # Drops are ordinary, errors are not. The 100 keeps a few errors on an idle link from counting.
+        expr: |-
+          rate(node_network_receive_errs_total{device=~"(en|eth|em|ib).*"}[2m] offset 1m)
+            / (rate(node_network_receive_packets_total{device=~"(en|eth|em|ib).*"}[2m] offset 1m) + 100) > 0.01
+          or rate(node_network_transmit_errs_total{device=~"(en|eth|em|ib).*"}[2m] offset 1m)
+            / (rate(node_network_transmit_packets_total{device=~"(en|eth|em|ib).*"}[2m] offset 1m) + 100) > 0.01
+        for: 10m
+        keep_firing_for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Interface {{ $labels.device }} on {{ $labels.instance }} has packet errors'
+          description: 'Check the cable, the transceiver and the switch port.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=LinkErrors'
+
+      - alert: ClockOff
+        # The broker dates a host's samples by its own clock once the two differ by a minute.
+        expr: abs(node_time_seconds - timestamp(node_time_seconds)) > 55
+        for: 10m
+        keep_firing_for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The clock of {{ $labels.instance }} is off by
+            {{ printf (or (and (ge $value 86400.0) "12h%.0fs") (and (ge $value 3600.0) "30m%.0fs") "%.0fs30000ms") $value | parseDuration | humanizeDuration
+            | reReplaceAll "d .*" " days" | reReplaceAll "h .*" " hours" | reReplaceAll "m .*" " minutes" | reReplaceAll "^(1 .*)s" "$1" }}
+          description: 'Fix its time synchronisation. If all hosts have this alert, fix the clock of the broker.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=ClockOff'
+
+  - name: strobe-containers
+    # In a pod, `name` changes with each restart, so the rules remove it there.
+    interval: 1m
+    keep_unknown_for: auto
+    rules:
+      - alert: ContainerOomKills
+        # The threshold is that of OomKills, which fires first where the kernel's log is collected. A pod's cgroup
+        # includes the kills of its containers and outlives them, so a pod has one alert. cAdvisor also reports
+        # cgroups with neither a name nor a pod, which `vector` matches.
+        # It does not begin for a pod that has PodCrashLooping, or had it while the kills still count.
+        expr: |-
+          max by (instance, namespace, pod, name) (label_replace(
+            (
+              container_oom_events_total and on (instance, id) time() - container_start_time_seconds < 1800
+              or container_oom_events_total - container_oom_events_total offset 30m
+            )
+            unless on (cluster, namespace, pod) (
+              (
+                ALERTS{alertname="PodCrashLooping"}
+                or ALERTS{alertname="PodCrashLooping", alertstate="firing"} offset 10m
+                or ALERTS{alertname="PodCrashLooping", alertstate="firing"} offset 20m
+              )
+              unless on (namespace, pod) ALERTS{alertname="ContainerOomKills", alertstate="firing"}
+            ),
+            "name", "", "pod", ".+"
+          )) >= 5
+          unless on (name, pod) vector(1)
+          unless on (instance) ALERTS{alertname="OomKills"}
+        for: 3m
+        keep_firing_for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.pod }}Pod {{ $labels.namespace }}/{{ . }}{{ else }}Container {{ $labels.name }}{{ end }} on {{ $labels.instance }} is repeatedly OOM-killed'
+          description: 'Raise its memory limit, or find the leak.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=ContainerOomKills'
+
+      - alert: ContainerRestarting
+        # The series appears with the first restart, and begins anew with the agent. Kubernetes waits up to 5 minutes
+        # between restarts. `for` outlasts the 10 minutes, so a container that soon recovers stays quiet.
+        # It does not begin for a container that has PodCrashLooping.
+        expr: |-
+          (
+            strobe_container_restarts_total - (strobe_container_restarts_total offset 1h <= strobe_container_restarts_total)
+            or strobe_container_restarts_total
+          ) >= 5
+          unless strobe_container_restarts_total == strobe_container_restarts_total offset 10m
+          unless on (cluster, namespace, pod, container) (
+            ALERTS{alertname="PodCrashLooping"}
+            unless on (cluster, namespace, pod, container) ALERTS{alertname="ContainerRestarting", alertstate="firing"}
+          )
+        for: 15m
+        keep_firing_for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Container {{ with $labels.pod }}{{ $labels.namespace }}/{{ . }}/{{ $labels.container }}{{ else }}{{ $labels.name }}{{ end }} on {{ $labels.instance }} keeps restarting'
+          description: 'Check its exit code and its last log lines.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=ContainerRestarting'
+
+      - alert: ContainerThrottled
+        # The kernel counts only the periods in which a container runs, up to 10 a second by default. The 2 keeps
+        # the short bursts of an idle one from counting. A pod's own cgroup has no name.
+        expr: |-
+          max by (instance, namespace, pod, container, name) (label_replace(
+            (rate(container_cpu_cfs_throttled_periods_total{name!=""}[3m] offset 1m) > 2)
+              / rate(container_cpu_cfs_periods_total{name!=""}[3m] offset 1m),
+            "name", "", "pod", ".+"
+          )) > 0.5
+        for: 1h
+        keep_firing_for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Container {{ with $labels.pod }}{{ $labels.namespace }}/{{ . }}/{{ $labels.container }}{{ else }}{{ $labels.name }}{{ end }} on {{ $labels.instance }} is heavily throttled'
+          description: 'It reaches its CPU limit in {{ $value | humanizePercentage }} of the periods. Raise the limit, or reduce its load.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=ContainerThrottled'
+
+      - alert: CpuPressure
+        # It names the workload that held the CPUs during most of all waiting, that of its own threads included.
+        # Otherwise a small service would be blamed for the many threads of a batch job that wait behind it.
+        expr: |-
+          (rate(strobe_culprit_cpu_wait_seconds_total[3m] offset 1m) > 0.1)
+          and (
+            rate(strobe_culprit_cpu_wait_seconds_total[3m] offset 1m)
+              + ignoring (cause) rate(strobe_workload_cpu_wait_by_cause_seconds_total{cause="own"}[3m] offset 1m)
+            > on (instance) group_left () 0.4 * (
+              sum by (instance) (rate(strobe_workload_cpu_wait_by_cause_seconds_total{cause=~"own|neighbour"}[3m] offset 1m))
+                > 0.5 * max by (instance) (strobe_kernel_cpus)
+            )
+          )
+        for: 15m
+        keep_firing_for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.pod }}{{ $labels.namespace }}/{{ . }}/{{ $labels.container }}{{ else }}{{ $labels.name }}{{ end }} makes others wait for CPU on {{ $labels.instance }}'
+          description: 'Other workloads wait behind it for {{ printf "%.1f" $value }} s in every second. Lower its CPU weight, limit it, or move it.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=CpuPressure'
+
+      - alert: KernelProbesDetached
+        expr: strobe_kernel_attached == 0 or strobe_kernel_up == 0
+        for: 15m
+        keep_firing_for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: 'CPU waits and disk latency are not measured on {{ $labels.instance }}'
+          description: 'strobe-kernel is over its CPU budget, or does not answer the agent. See the logs of both.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=KernelProbesDetached'
+
+      - alert: CollectorStuck
+        # Its series end after 5 minutes, and with them their alerts, such as RaidDegraded. This fires before that.
+        expr: strobe_collector_stuck_seconds > 0
+        for: 3m
+        keep_firing_for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The collector {{ $labels.collector }} on {{ $labels.instance }} is stuck'
+          description: 'A driver, a device or a remote file system does not answer. Its metrics are missing until it does.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=CollectorStuck'
+
+  - name: strobe-kubernetes
+    # The series come from a broker or from kube-state-metrics, and the source can change at any time. So the rules
+    # remove the labels that describe the source. Series with `exported_pod` carry the name of the wrong pod.
+    # A pod's series end when it is deleted, which resolves its alerts. The last term of each rule holds them while the
+    # watch fails, and for an hour after all pod states of a cluster have ended.
+    interval: 1m
+    keep_unknown_for: 0s
+    rules:
+      - alert: PodCrashLooping
+        # It begins with 3 restarts in 30 minutes, if the container is down, has just restarted, or has restarted in each
+        # of the last two 10 minutes. `for` outlasts a short burst, such as a wait for a database. It ends after
+        # 10 minutes of running, as Kubernetes' back-off does. The value is the exit code, or -1 without one.
+        expr: |-
+          (
+            (
+              topk without (reason) (1, max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica) ({__name__=~"kube_pod_(init_)?container_status_last_terminated_reason", exported_pod=""} == 1))
+                * on (cluster, namespace, pod, container) group_left () max by (cluster, namespace, pod, container) ({__name__=~"kube_pod_(init_)?container_status_last_terminated_exitcode", exported_pod=""})
+              or ignoring (reason) -topk without (reason) (1, max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica) ({__name__=~"kube_pod_(init_)?container_status_last_terminated_reason", exported_pod=""} == 1))
+              or ignoring (reason) -group without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""})
+            )
+            and on (cluster, namespace, pod, container) (
+              (
+                max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""})
+                  - max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""} offset 30m)
+                or max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""})
+              ) >= 3
+              and on (cluster, namespace, pod, container) (
+                {__name__=~"kube_pod_(init_)?container_status_(waiting|terminated)_reason", reason!~"Completed|ContainerCreating|PodInitializing|.*Image.*|CreateContainer.*", exported_pod=""} == 1
+                or max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""})
+                  > min by (cluster, namespace, pod, container, uid) (min_over_time({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""}[3m]))
+                or max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""}) > (
+                  max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""} offset 10m)
+                    > max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""} offset 20m)
+                )
+              )
+              or ALERTS{alertname="PodCrashLooping", alertstate="firing"} and on (cluster, namespace, pod, container) (
+                {__name__=~"kube_pod_(init_)?container_status_(waiting|terminated)_reason", reason!="Completed", exported_pod=""} == 1
+                or max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""}) > 0
+                  unless max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""})
+                    == max by (cluster, namespace, pod, container, uid) ({__name__=~"kube_pod_(init_)?container_status_restarts_total", exported_pod=""} offset 10m)
+              )
+            )
+            unless on (cluster, namespace, pod) (kube_pod_status_phase{phase=~"Succeeded|Failed", exported_pod=""} == 1 or kube_pod_deletion_timestamp{exported_pod=""})
+          )
+          or ignoring (reason) -(
+            max without (alertname, alertstate, severity) (ALERTS{alertname="PodCrashLooping", alertstate="firing"})
+            and on (cluster) (
+              up{job="strobe-kubernetes"} == 0
+              or (group by (cluster) (kube_pod_info offset 10m) or group by (cluster) (kube_pod_info offset 1h))
+                unless group by (cluster) (kube_pod_info)
+            )
+            unless on (cluster, namespace, pod) kube_pod_status_phase{exported_pod=""}
+          )
+        for: 6m
+        keep_firing_for: 2m
+        labels: {severity: warning, reason: ''}
+        annotations:
+          summary: >-
+            Container {{ $labels.namespace }}/{{ $labels.pod }}/{{ $labels.container }} keeps restarting
+            {{- if eq $labels.reason "OOMKilled" }}: it runs out of memory (OOMKilled)
+            {{- else if ge $value 0.0 }}: it exits with code {{ $value }} ({{ $labels.reason }})
+            {{- else if $labels.reason }}: {{ $labels.reason }}{{ end }}
+          description: '{{ if eq $labels.reason "OOMKilled" }}Raise its memory limit, or find the leak.{{ else }}See `kubectl logs --previous -n {{ $labels.namespace }} {{ $labels.pod }} -c {{ $labels.container }}`.{{ end }}'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=PodCrashLooping'
+
+      - alert: PodCannotStart
+        # After one of these errors any reason for waiting counts, because the reason changes with each attempt.
+        expr: |-
+          (
+            topk without (reason) (1, max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica) ({__name__=~"kube_pod_(init_)?container_status_waiting_reason", reason!="CrashLoopBackOff", exported_pod=""} == 1))
+            and on (cluster, namespace, pod, container) (
+              {__name__=~"kube_pod_(init_)?container_status_waiting_reason", reason=~".*Image.*|RegistryUnavailable|SignatureValidationFailed|CreateContainer.*", exported_pod=""} == 1
+              or ALERTS{alertname="PodCannotStart"}
+            )
+            unless on (cluster, namespace, pod) (kube_pod_status_phase{phase=~"Succeeded|Failed", exported_pod=""} == 1 or kube_pod_deletion_timestamp{exported_pod=""})
+            unless on (cluster, namespace, pod, container) (
+              ALERTS{alertname="PodCrashLooping", alertstate="firing"}
+              unless on (cluster, namespace, pod, container) ALERTS{alertname="PodCannotStart", alertstate="firing"}
+            )
+          )
+          or ignoring (reason) (
+            max without (alertname, alertstate, severity) (ALERTS{alertname="PodCannotStart", alertstate="firing"})
+            and on (cluster) (
+              up{job="strobe-kubernetes"} == 0
+              or (group by (cluster) (kube_pod_info offset 10m) or group by (cluster) (kube_pod_info offset 1h))
+                unless group by (cluster) (kube_pod_info)
+            )
+            unless on (cluster, namespace, pod) kube_pod_status_phase{exported_pod=""}
+          )
+        for: 5m
+        keep_firing_for: 2m
+        labels: {severity: warning, reason: ''}
+        annotations:
+          summary: >-
+            Container {{ $labels.namespace }}/{{ $labels.pod }}/{{ $labels.container }} cannot start
+            {{- if match "Image|Registry|Signature" $labels.reason }}: its image cannot be pulled ({{ $labels.reason }})
+            {{- else if eq $labels.reason "CreateContainerConfigError" }}: its configuration is invalid or incomplete ({{ $labels.reason }})
+            {{- else if $labels.reason }}: {{ $labels.reason }}{{ end }}
+          description: 'The events in `kubectl describe pod -n {{ $labels.namespace }} {{ $labels.pod }}` have the error.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=PodCannotStart'
+
+      - alert: PodPending
+        # A new node takes a few minutes. It does not begin for a pod that has one of the two alerts above.
+        expr: |-
+          (
+            (
+              label_replace(
+                max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica, container) (kube_pod_status_unschedulable{exported_pod=""} == 1),
+                "reason", "no node can take it (Unschedulable)", "", ""
+              )
+              or ignoring (reason) label_replace(
+                max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica, container, reason) ({__name__=~"kube_pod_(init_)?container_status_waiting_reason", reason="ContainerCreating", exported_pod=""} == 1),
+                "reason", "its volumes, network or images are not ready (ContainerCreating)", "", ""
+              )
+              or ignoring (reason) label_replace(
+                max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica, container, reason) ({__name__=~"kube_pod_(init_)?container_status_waiting_reason", reason="PodInitializing", exported_pod=""} == 1),
+                "reason", "its init containers have not finished (PodInitializing)", "", ""
+              )
+              or ignoring (reason) max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica, container, phase) (kube_pod_status_phase{phase="Pending", exported_pod=""} == 1)
+            )
+            and on (cluster, namespace, pod) kube_pod_status_phase{phase="Pending", exported_pod=""} == 1
+            unless on (cluster, namespace, pod) kube_pod_deletion_timestamp{exported_pod=""}
+            unless on (cluster, namespace, pod) (
+              ALERTS{alertname=~"PodCrashLooping|PodCannotStart"}
+              unless on (cluster, namespace, pod) ALERTS{alertname="PodPending", alertstate="firing"}
+            )
+          )
+          or ignoring (reason) (
+            max without (alertname, alertstate, severity) (ALERTS{alertname="PodPending", alertstate="firing"})
+            and on (cluster) (
+              up{job="strobe-kubernetes"} == 0
+              or (group by (cluster) (kube_pod_info offset 10m) or group by (cluster) (kube_pod_info offset 1h))
+                unless group by (cluster) (kube_pod_info)
+            )
+            unless on (cluster, namespace, pod) kube_pod_status_phase{exported_pod=""}
+          )
+        for: 10m
+        keep_firing_for: 2m
+        labels: {severity: warning, reason: ''}
+        annotations:
+          summary: 'Pod {{ $labels.namespace }}/{{ $labels.pod }} stays pending{{ with $labels.reason }}: {{ . }}{{ end }}'
+          description: 'The events in `kubectl describe pod -n {{ $labels.namespace }} {{ $labels.pod }}` say what it waits for.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=PodPending'
+
+      - alert: JobFailed
+        # A job has failed only after its last retry. Of a CronJob, the latest finished run counts, and the run's name is
+        # no label of the alert, so failures in a row stay one alert.
+        expr: |-
+          (
+            topk without (job_name) (1,
+              max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica, pod, container) (kube_job_status_start_time{exported_namespace=""})
+                * on (cluster, namespace, job_name) group_left (cronjob) max by (cluster, namespace, job_name, cronjob) (
+                  label_replace(kube_job_owner{owner_kind="CronJob", exported_namespace=""}, "cronjob", "$1", "owner_name", "(.+)")
+                )
+              and on (cluster, namespace, job_name) {__name__=~"kube_job_(failed|complete)", condition="true", exported_namespace=""} == 1
+            )
+            and on (cluster, namespace, job_name) kube_job_failed{condition="true", exported_namespace=""} == 1
+          )
+          or (
+            max without (job, instance, uid, node, service, endpoint, prometheus, prometheus_replica, pod, container, condition) (kube_job_failed{condition="true", exported_namespace=""} == 1)
+            unless on (cluster, namespace, job_name) kube_job_owner{owner_kind="CronJob", exported_namespace=""}
+          )
+          or (
+            max without (alertname, alertstate, severity) (ALERTS{alertname="JobFailed", alertstate="firing"})
+            and on (cluster) (
+              up{job="strobe-kubernetes"} == 0
+              or (group by (cluster) (kube_pod_info offset 10m) or group by (cluster) (kube_pod_info offset 1h))
+                unless group by (cluster) (kube_pod_info)
+            )
+            unless on (cluster, namespace, job_name) kube_job_owner{exported_namespace=""}
+            unless on (cluster, namespace, cronjob) label_replace(kube_job_owner{owner_kind="CronJob", exported_namespace=""}, "cronjob", "$1", "owner_name", "(.+)")
+          )
+        keep_firing_for: 2m
+        labels: {severity: warning, job_name: '{{ if not $labels.cronjob }}{{ $labels.job_name }}{{ end }}'}
+        annotations:
+          summary: '{{ with $labels.cronjob }}The last run of CronJob {{ $labels.namespace }}/{{ . }}{{ else }}Job {{ $labels.namespace }}/{{ $labels.job_name }}{{ end }} has failed'
+          description: 'See `kubectl describe job -n {{ $labels.namespace }} {{ or $labels.job_name $labels.cronjob }}` and the logs of its pods.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=JobFailed'
+
+      - alert: PodsNotWatched
+        # An upgrade of the API server takes less.
+        expr: up{job="strobe-kubernetes"} == 0
+        for: 5m
+        keep_firing_for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Strobe cannot watch the pods of {{ with $labels.cluster }}cluster {{ . }}{{ else }}its Kubernetes cluster{{ end }}'
+          description: 'A failing pod or job may raise no alert. The Targets page has the error, under strobe-kubernetes.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=PodsNotWatched'
+
+      - alert: MonitoringObjectRefused
+        # A chart may create a monitor before its Secret. A broker that has just started has not read the objects yet.
+        expr: strobe_kubernetes_object_refused{job="strobe-kubernetes"} == 1
+        for: 3m
+        keep_firing_for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} is refused'
+          description: 'Its targets are not scraped, or its new rules are not loaded. The Targets page has the reason.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=MonitoringObjectRefused'
+
+      - alert: KubeletUnverified
+        expr: strobe_kubelet_verified{namespace=""} == 0
+        for: 3m
+        keep_firing_for: 2m
+        keep_unknown_for: auto
+        labels: {severity: warning}
+        annotations:
+          summary: 'The kubelet of {{ $labels.instance }} is not scraped, because its certificate cannot be verified'
+          description: "Set `serverTLSBootstrap: true` for the kubelet and approve its certificate request. The chart's value `scrape.kubeletInsecureSkipVerify` also works, but is less safe."
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=KubeletUnverified'
+
+  - name: strobe-kernel-logs
+    # The journal, kmsg and syslog call the kernel `kernel`. Its files are kern.log on Debian, and messages on Red Hat.
+    interval: 30s
+    keep_unknown_for: auto
+    rules:
+      - alert: DiskIoErrors
+        # Floppy, optical, loop and network block devices fail reads in normal use.
+        keyword:
+          logs: '{service_name=~"kernel|kern|messages"}'
+          matches: '(I/O|critical medium) error, dev (sd|hd|vd|xvd|nvme|mmcblk|md|dm-)'
+          by: [instance, host]
+          within: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The kernel of {{ or $labels.host $labels.instance }} reports disk I/O errors'
+          description: 'Check the disk that the lines name, and its cable. Make sure that its data is backed up.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=DiskIoErrors'
+
+      - alert: FilesystemCorrupt
+        keyword:
+          logs: '{service_name=~"kernel|kern|messages"}'
+          matches:
+            - 'EXT[234]-fs error \(device '
+            - 'XFS \(\S+\): (Metadata (corruption|CRC error) detected|Corruption )'
+            - 'BTRFS \w+ \(device .*(corrupt (leaf|node)|csum failed|parent transid verify failed)'
+          by: [instance, host]
+          within: 30m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The kernel of {{ or $labels.host $labels.instance }} has found a corrupt file system'
+          description: 'Back up what you can, then unmount and repair the file system that the lines name.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=FilesystemCorrupt'
+
+      - alert: OomKills
+        # MemoryExhausted covers hosts with an agent. One kill of a container at its own limit is routine.
+        # The journal and a file may have the same kills, so each is counted by itself.
+        expr: |-
+          max by (instance, host) (sum by (instance, host, input, service_name) (count_over_time({service_name=~"kernel|kern|messages"} |= "Memory cgroup out of memory: Killed process" [30m]))) >= 5
+          or sum by (instance, host) (count_over_time({service_name="kernel", input="syslog"} |= "Out of memory: Killed process" [30m]))
+        labels: {severity: warning}
+        annotations:
+          summary: 'The kernel of {{ or $labels.host $labels.instance }} is killing processes for lack of memory'
+          description: 'The lines name the processes. Raise their memory limit, or find the leak.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=OomKills'
+
+  - name: strobe-brokers
+    interval: 15s
+    keep_unknown_for: auto
+    rules:
+      - alert: BrokerDown
+        # A restart or an upgrade takes less.
+        expr: strobe_finding{code="broker-down"} == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} is down'
+          description: 'Start it. If it is permanently lost, remove it from the cluster.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=broker-down'
+
+      - alert: BrokerDiskFull
+        expr: strobe_finding{code="store-refuses"} == 1
+        for: 15s
+        keep_firing_for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} cannot store data: its disk is full or failing'
+          description: 'Free space now. Until then, no other rule sees new data from its hosts.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=store-refuses'
+
+      - alert: ShardsWithoutOwner
+        expr: strobe_finding{code="shards-without-owner"} == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: 'Some hosts have no broker to send to'
+          description: 'Bring a voting broker back online.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=shards-without-owner'
+
+      - alert: RedisAway
+        expr: strobe_finding{code="redis-away"} == 1
+        for: 5m
+        keep_firing_for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} cannot write to Redis'
+          description: 'Fix Redis. The error is in the broker log.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=redis-away'
+
+      - alert: RowsLost
+        expr: strobe_finding{code="frames-lost"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} reports permanently lost rows'
+          description: 'Find the reason in strobe_broker_frames_lost_total on its /metrics, and fix the cause.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=frames-lost'
+
+      - alert: SeriesRefused
+        expr: strobe_finding{code="series-refused"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} is rejecting new series because a limit is reached'
+          description: 'Its log names the sender, the metric and the label. Drop that label, or raise the limit.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=series-refused'
+
+      - alert: LogsRefused
+        expr: strobe_finding{code="logs-refused"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} cannot store logs'
+          description: 'Its log says why. Free disk space, or raise the limit that it names.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=logs-refused'
+
+      - alert: SizeLimitCutsRetention
+        expr: strobe_finding{code=~"samples-cut|logs-cut", largest=""} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} removes {{ if eq $labels.code "logs-cut" }}log lines{{ else }}samples{{ end }} before their time, because of its size limit'
+          description: '{{ with printf "strobe_finding{code=%q, broker=%q, largest!=\"\"} == 1" $labels.code $labels.broker | query }}The most space goes to {{ . | first | label "largest" }}. {{ end }}See `strobe store space`. Raise the limit, send less, or shorten the retention.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=samples-cut'
+
+      - alert: SealingFails
+        expr: strobe_finding{code="sealing-fails"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} cannot seal or expire samples'
+          description: 'Its memory and its write-ahead log grow meanwhile. `strobe status` gives the error.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=sealing-fails'
+
+      - alert: ExpiryDelayed
+        expr: strobe_finding{code="expiry-delayed"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} keeps data beyond its retention'
+          description: 'Its clock has jumped, or it does not know the retention in force. Its log says which.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=expiry-delayed'
+
+      - alert: DataHasOneCopy
+        expr: strobe_finding{code="one-copy"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} has data without a usable second copy'
+          description: 'The loss of one disk would lose it. The Cluster page shows how much it is, and why.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=one-copy'
+
+      - alert: ArchiveFailing
+        expr: strobe_finding{code="archive-failing"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} has trouble with its archive'
+          description: 'Uploads fail, lag or are paused, or objects are missing. `strobe archive status` says which.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=archive-failing'
+
+      - alert: ForwardingFailing
+        expr: strobe_finding{code="forwarding-failing"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} has trouble forwarding or aggregating metrics'
+          description: 'An output lags or drops samples, or aggregates are incomplete. `strobe cluster doctor` says which.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=forwarding-failing'
+
+      - alert: LogOutputBehind
+        expr: strobe_log_output_lag_seconds > 300
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The log output {{ $labels.output }}{{ with $labels.broker }} of broker {{ . }}{{ end }} is
+            {{ printf (or (and (ge $value 86400.0) "12h%.0fs") (and (ge $value 3600.0) "30m%.0fs") "%.0fs30000ms") $value | parseDuration | humanizeDuration
+            | reReplaceAll "d .*" " days" | reReplaceAll "h .*" " hours" | reReplaceAll "m .*" " minutes" | reReplaceAll "^(1 .*)s" "$1" }} behind
+          description: 'It is down or slow. Lines wait on the broker for as long as its retention allows.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=log-output-behind'
+
+      - alert: LogArchiveGap
+        expr: strobe_finding{code="log-archive-gap"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} has removed log lines before they were archived'
+          description: 'Restore the database, or raise the local retention and size limit until it has caught up.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=log-archive-gap'
+
+      - alert: BrokerNotSound
+        expr: strobe_finding{code="not-sound"} == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} is outdated, or lacks some of its data'
+          description: 'Run `strobe status` for the reason. Queries say what they lack.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=not-sound'
+
+      - alert: DataDamaged
+        expr: strobe_finding{code="damage-found"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} has read damaged data'
+          description: 'Check its disk. Its log names the file.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=damage-found'
+
+      - alert: BrokerClockOff
+        expr: strobe_finding{code="clocks-differ"} == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} has clock skew relative to the leader'
+          description: 'Fix time synchronisation on whichever broker is wrong.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=clocks-differ'
+
+      - alert: CertificateEnding
+        # The series of a host exists only while its renewal is overdue.
+        expr: strobe_finding{code="a-certificate-ends"} == 1
+        for: 10m
+        keep_unknown_for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The certificate of {{ with $labels.instance }}{{ . }}{{ else }}broker {{ $labels.broker }}{{ end }} expires soon and is not being renewed'
+          description: 'Check its log for the renewal error.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=a-certificate-ends'
