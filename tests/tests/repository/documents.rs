@@ -84,6 +84,22 @@ fn table() -> String {
     text
 }
 
+#[test]
+fn every_command_is_in_the_manual() {
+    let pages: Vec<String> =
+        pages_below(&root().join("docs")).iter().map(|page| read(page)).collect();
+    // A command may be wrapped at any of its spaces.
+    let words: Vec<&str> = pages.iter().flat_map(|page| page.split_whitespace()).collect();
+    let manual = words.join(" ");
+
+    let help = read(&root().join("tests/golden/surface/help.txt"));
+    let commands: Vec<&str> =
+        help.lines().filter_map(|line| line.strip_prefix("$ ")?.strip_suffix(" --help")).collect();
+    assert!(commands.contains(&"strobe key revoke"));
+    let missing: Vec<_> = commands.iter().filter(|command| !manual.contains(**command)).collect();
+    assert!(missing.is_empty(), "no page has {missing:?}");
+}
+
 /// Links between the documents lead somewhere.
 #[test]
 fn links_lead_somewhere() {
