@@ -130,6 +130,7 @@ groups:
 
       - alert: DiskFull
         # One per cent of a large archive is still plenty of room. That exception ends when the threshold is raised.
+        # In a copy, change the threshold wherever it stands after `$free_space` or before `<= bool`.
         expr: |-
           ($free_space < 0.01 and $available * (0.01 <= bool 1 / 100) < 5e9 or $free_inodes < 0.01)
           and topk by (instance, device) (1, $read_only == 0)

@@ -151,10 +151,14 @@ impl RuleDefinition {
             && hosts.any(|host| !host.is_empty() && self.except_hosts.contains(host))
     }
 
+    /// Returns the facts of the condition, and of `ends_when`.
+    pub(crate) fn all_facts(&self) -> impl Iterator<Item = &ExpressionFacts> {
+        std::iter::once(&self.facts).chain(self.end.as_ref().map(|end| &end.facts))
+    }
+
     /// Returns whether a query of this rule may select one of these metrics.
     pub(crate) fn depends_on(&self, metrics: &BTreeSet<String>) -> bool {
-        self.facts.reads_one_of(metrics)
-            || self.end.as_ref().is_some_and(|end| end.facts.reads_one_of(metrics))
+        self.all_facts().any(|facts| facts.reads_one_of(metrics))
             || !self.deferrals.is_empty() && metrics.contains(ALERTS)
     }
 

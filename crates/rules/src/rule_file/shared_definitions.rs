@@ -27,8 +27,10 @@ impl SharedDefinitions {
                 return Err(entry.key.problem("a name can have only letters, digits and `_`"));
             }
             let text = definitions.fill_in(entry.value.text()?.trim(), &entry.value)?;
-            let is_calculation =
-                matches!(strobe_promql::parse(&text), Ok(Expr::Binary(_) | Expr::Unary(_)));
+            let is_calculation = match strobe_promql::parse(&text) {
+                Ok(Expr::NumberLiteral(number)) => number.val < 0.0,
+                other => matches!(other, Ok(Expr::Binary(_) | Expr::Unary(_))),
+            };
             let text = if is_calculation { format!("({text})") } else { text };
             definitions.texts.insert(name.to_owned(), text);
         }
@@ -124,6 +126,7 @@ mod tests {
                 r#"rate(io{kind="ssd"}[1m])"#,
             ),
             (r#"other: 'kind!="ssd"'"#, "io{$other}", r#"io{kind!="ssd"}"#),
+            ("low: '-2'", "x > $low ^ 2", "x > (-2) ^ 2"),
             ("by: 'a, b', by_all: c", "sum by ($by, $by_all) (x)", "sum by (a, b, c) (x)"),
             ("a: 'x + y # why'", "$a > 1 # costs $5, isn't it", "(x + y) > 1"),
             ("a: x", r#"$a{b="\"$a#", c='$a', d=`\`} > $a"#, r#"x{b="\"$a#", c='$a', d=`\`} > x"#),

@@ -3,7 +3,7 @@
 //! An answer from such a time looks complete: the samples are simply not there. So nothing is concluded from what it
 //! lacks, until the senders have resumed and the rule's window has left the outage behind.
 
-use crate::rule_file::RuleDefinition;
+use crate::rule_file::{ExpressionFacts, RuleDefinition};
 
 /// A time in which samples were not stored, or were dated by a clock that has been set since.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -21,7 +21,10 @@ impl DataOutage {
 
     /// Returns whether the result of `rule` may be wrong because of this outage.
     pub(super) fn concerns(&self, rule: &RuleDefinition) -> bool {
-        let facts = &rule.facts;
+        rule.all_facts().any(|facts| self.concerns_expression(rule, facts))
+    }
+
+    fn concerns_expression(&self, rule: &RuleDefinition, facts: &ExpressionFacts) -> bool {
         let reads_stored_data = rule.is_logql()
             || facts.reads_any_metric
             || facts.metrics.iter().any(|name| name != FINDINGS);

@@ -123,6 +123,22 @@ fn a_rate_over_a_restart_resolves_nothing() {
     }
 }
 
+#[test]
+fn an_end_is_not_seen_in_a_range_that_has_a_gap() {
+    let keys = "ends_when: 'rate(y[2m]) < 5'";
+    let low = "up: a=1; rate(y[2m]) < 5: a=3";
+    let mut story =
+        restart(AlertStory::firing(keys), AlertStory::new(&format!("expr: x > 9, {keys}")), 40);
+    story.step(41, low, "a unknown: its range includes a restart or a failover");
+    story.step(160, low, "a resolved");
+
+    let mut story = AlertStory::firing(keys);
+    story.set_outage(600, 200);
+    story.step(800, low, "a unknown: full");
+    story.set_outage(600, 210);
+    story.step(810, low, "a resolved");
+}
+
 fn default_rule(keys: &str) -> AlertStory {
     let text =
         format!("groups: [{{name: g, keep_unknown_for: auto, rules: [{{alert: A, {keys}}}]}}]");

@@ -155,7 +155,10 @@ impl<'a> EvidenceGatherer<'a> {
     ) -> AbsenceVerdict {
         // However short a restart was, a rate or a count over its gap is too small.
         let spans_restart = !round.ignores_missing_data()
-            && alert.was_restored_within(self.rule.facts.short_reach_ms, round.now_ms);
+            && self
+                .rule
+                .all_facts()
+                .any(|facts| alert.was_restored_within(facts.short_reach_ms, round.now_ms));
         match self.judge_data(alert, round) {
             AbsenceVerdict::Cleared if spans_restart => AbsenceVerdict::Unknown(
                 DoubtCause::Outage,

@@ -130,7 +130,7 @@ impl AlertStory {
         describe(&self.state.evaluate(second * 1000, &mut self.source))
     }
 
-    fn set_outage(&mut self, length_s: i64, ended_ago_s: i64) {
+    pub(super) fn set_outage(&mut self, length_s: i64, ended_ago_s: i64) {
         let (length_ms, ended_ago_ms) = (length_s * 1000, ended_ago_s * 1000);
         self.source.outages = vec![DataOutage { reason: "full".into(), length_ms, ended_ago_ms }];
     }

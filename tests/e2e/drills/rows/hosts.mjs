@@ -45,7 +45,12 @@ export const HOST_ROWS = [
       await installation.startHost("web-1", { clock });
 
       clock.speedUp();
-      await step("a file system fills up", () => disk.fill(), { expect: [firing("DiskFull", 10 * MINUTE_S, labels)] });
+
+      // A fast clock has too few samples for the rule's way of judging a mount that is under 15 minutes old.
+      await step("a file system fills up", () => disk.fill(), {
+        expect: [firing("DiskFull", 10 * MINUTE_S, labels)],
+        lastsS: 18 * MINUTE_S,
+      });
       await step("it becomes read-only", () => disk.remount("ro"), {
         expect: [firing("FilesystemReadOnly", 10 * MINUTE_S, labels)],
         lastsS: 25 * MINUTE_S,

@@ -67,12 +67,12 @@ fn another_fault_of_the_same_part_or_the_loss_of_its_host_resolves_nothing() {
             cases.push(("a lost host", lost_host()));
         }
 
+        let mut player = trial.firing();
         for (other, state) in cases {
             // Lines are events, and a lost host logs none.
             if own.faulty.line.is_some() && state.line != own.faulty.line {
                 continue;
             }
-            let mut player = trial.firing();
             trial.expect(other, player.play(&state, 2 * HOUR_MS), "+");
         }
     });
