@@ -13,6 +13,8 @@ pub(super) struct SensorRecord {
     pub(super) kind: u8,
     /// The event/reading type of table 42-1, which says what its bits mean.
     pub(super) reading_type: u8,
+    /// The states that a discrete sensor can report.
+    pub(super) reading_mask: u16,
     pub(super) unit: SensorUnit,
     conversion: Option<ValueConversion>,
 }
@@ -65,6 +67,7 @@ impl SensorRecord {
             address: (byte(5)? == BMC_ADDRESS).then_some(address),
             kind: byte(12)?,
             reading_type,
+            reading_mask: if has_thresholds { 0 } else { word(record, 18)? },
             unit: if has_thresholds { parse_unit(byte(20)?, byte(21)?) } else { SensorUnit::Other },
             conversion: ValueConversion::parse(record).filter(|_| is_full && has_thresholds),
         })

@@ -96,8 +96,9 @@ fn parse_reading(reply: &[u8]) -> Option<SensorReading> {
     let [0, raw, flags, states @ ..] = reply else { return None };
     let state = |index: usize| states.get(index).copied().unwrap_or(0);
 
-    // The top bit is reserved, and many BMCs set it.
-    let bits = u16::from_le_bytes([state(0), state(1) & 0x7f]);
+    // The top bit is reserved, and many BMCs set it. Old ones set the whole byte when they do not use it.
+    let high = state(1) & 0x7f;
+    let bits = u16::from_le_bytes([state(0), if high == 0x7f { 0 } else { high }]);
     (flags & (SCANNING | UNAVAILABLE) == SCANNING).then_some(SensorReading { raw: *raw, bits })
 }
 

@@ -37,9 +37,15 @@ pub(super) fn state(record: &SensorRecord, bits: u16) -> Option<SensorState> {
 
 /// Returns whether the part is installed, if the sensor tells that.
 pub(super) fn is_present(record: &SensorRecord, bits: u16) -> Option<bool> {
+    // Without a bit for presence, a healthy sensor has no bit set. A part that has failed is there, even if its BMC then
+    // clears that bit. Some BMCs call an empty socket disabled.
+    let unless_only = |presence: u8, empty: &[u8]| {
+        (record.reading_mask & mask(&[presence]) != 0).then(|| bits & !mask(empty) != 0)
+    };
     match (record.reading_type, record.kind) {
-        // A supply that has failed is there, even if its BMC then clears the bit for presence.
-        (SENSOR_SPECIFIC, POWER_SUPPLY) => Some(bits != 0),
+        (SENSOR_SPECIFIC, POWER_SUPPLY | DRIVE_SLOT) => unless_only(0, &[]),
+        (SENSOR_SPECIFIC, MEMORY) => unless_only(6, &[4]),
+        (SENSOR_SPECIFIC, PROCESSOR) => unless_only(7, &[8, 9]),
         (SENSOR_SPECIFIC, ENTITY_PRESENCE) => Some(bits & 0b10 == 0),
         (PRESENCE, _) => Some(bits & 0b01 == 0),
         _ => None,
@@ -99,8 +105,11 @@ fn specific_masks(kind: u8) -> Option<SeverityMasks> {
 }
 
 fn masks(warning: &[u8], critical: &[u8]) -> SeverityMasks {
-    let mask = |offsets: &[u8]| offsets.iter().map(|offset| 1 << offset).sum();
     SeverityMasks { warning: mask(warning), critical: mask(critical) }
+}
+
+fn mask(offsets: &[u8]) -> u16 {
+    offsets.iter().map(|offset| 1 << offset).sum()
 }
 
 // Event/reading types.

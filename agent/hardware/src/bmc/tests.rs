@@ -100,7 +100,31 @@ fn a_sensor_without_a_reading_has_no_state() {
 fn a_power_supply_is_present_failed_or_pulled() {
     for (bits, wanted) in [(0x01, "0 1 NaN"), (0x09, "2 1 NaN"), (0x02, "2 1 NaN"), (0, "0 0 NaN")]
     {
-        assert_eq!(values(&[(12, 8), (13, 0x6f)], &[0, 0, 0x40, bits, 0x80]), wanted);
+        assert_eq!(values(&[(12, 8), (13, 0x6f), (18, 0x0b)], &[0, 0, 0x40, bits, 0x80]), wanted);
+    }
+}
+
+#[test]
+fn a_sensor_without_a_bit_for_presence_tells_none() {
+    for (bits, wanted) in [(0, "0 NaN"), (0x02, "2 NaN")] {
+        assert_eq!(values(&[(12, 8), (13, 0x6f), (18, 0x0a)], &[0, 0, 0x40, bits, 0x80]), wanted);
+    }
+}
+
+#[test]
+fn an_empty_bay_or_socket_is_told_apart_from_a_failed_part() {
+    let [processor, memory, drive_slot] = [0x07, 0x0c, 0x0d];
+    for (kind, [low, high], wanted) in [
+        (drive_slot, [0x00, 0x80], "0 0 NaN"),
+        (drive_slot, [0x03, 0x80], "2 1 NaN"),
+        (drive_slot, [0x01, 0xff], "0 1 NaN"),
+        (memory, [0x10, 0x80], "2 0 NaN"),
+        (memory, [0x50, 0x80], "2 1 NaN"),
+        (processor, [0x00, 0x81], "2 0 NaN"),
+        (processor, [0x01, 0x80], "2 1 NaN"),
+    ] {
+        let fields = [(12, kind), (13, 0x6f), (18, 0xff), (19, 0x03)];
+        assert_eq!(values(&fields, &[0, 0, 0x40, low, high]), wanted, "{kind} {low:x}");
     }
 }
 

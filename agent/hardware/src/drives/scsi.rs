@@ -5,6 +5,7 @@ use super::health::{
     POWER_ON_SECONDS, TEMPERATURE,
 };
 use super::sense::{ILLEGAL_REQUEST, NOT_READY, ScsiCommand, ScsiReply, SenseCode, UNIT_ATTENTION};
+use super::sysfs::TRANSLATED_NVME;
 use crate::bytes::{big_endian, text};
 use crate::error::DeviceError;
 
@@ -106,6 +107,11 @@ where
 
     let media = drive.page(SOLID_STATE_PAGE)?;
     health.add(PERCENTAGE_USED, media.parameter(1).and_then(|used| big_endian(used, 3..4)));
+
+    // An NVMe drive has no list of defects, and an adapter may refuse the command for it in any way.
+    if health.labels.iter().any(|(name, text)| *name == "scsi_vendor" && text == TRANSLATED_NVME) {
+        return Ok(());
+    }
 
     // Only the header of the grown list is read.
     let block = [0x37, 0, GROWN_LIST | 4, 0, 0, 0, 0, 0, 4, 0];

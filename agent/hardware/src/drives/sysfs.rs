@@ -127,7 +127,8 @@ fn scsi_route(sysfs: &Path, device: &Path) -> DriveRoute {
         _ if HYPERVISORS.contains(&vendor.as_str()) => return DriveRoute::Virtual,
         // These put drives in JBOD mode on the first channels, and volumes on the others.
         "megaraid_sas" => matches!(channel, "0" | "1"),
-        "mpt2sas" | "mpt3sas" | "mptsas" | "mpi3mr" => channel == "0",
+        // Volumes are on channel 1. The firmware makes NVMe drives look like SCSI disks, on channel 2 or beside the volumes.
+        "mpt2sas" | "mpt3sas" | "mptsas" | "mpi3mr" => channel == "0" || vendor == TRANSLATED_NVME,
         "hpsa" | "smartpqi" => attribute(device, "raid_level").is_some_and(|level| level == "N/A"),
         "aacraid" | "arcmsr" | "3w-9xxx" | "3w-sas" | "3w-xxxx" | "hptiop" | "ipr" => false,
         // The kernel's ATA layer gives all its drives this vendor, whatever the adapter.
@@ -153,6 +154,8 @@ fn names(dir: &Path) -> io::Result<Vec<String>> {
     entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
 }
 
+/// The vendor of an NVMe drive behind a SCSI translation layer.
+pub(super) const TRANSLATED_NVME: &str = "NVMe";
 /// The vendors of virtual SCSI disks, which may hang on an emulated SAS adapter.
 const HYPERVISORS: [&str; 5] = ["QEMU", "VMware", "VMware,", "VBOX", "Msft"];
 
@@ -182,6 +185,9 @@ mod tests {
             ("mpt3sas", "4:0:3:0", "ATA", Ata),
             ("mpt3sas", "4:0:3:0", "SEAGATE", Scsi),
             ("mpt3sas", "4:1:0:0", "LSI", Raid),
+            ("mpt3sas", "4:2:0:0", "NVMe    \n", Scsi),
+            ("mpi3mr", "4:1:0:0", "NVMe", Scsi),
+            ("mpi3mr", "4:1:1:0", "BROADCOM", Raid),
             ("mptsas", "4:0:0:0", "VMware", Virtual),
             ("megaraid_sas", "4:0:8:0", "TOSHIBA", Scsi),
             ("megaraid_sas", "4:2:0:0", "DELL", Raid),
