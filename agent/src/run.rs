@@ -26,6 +26,7 @@ mod recording;
 mod reload;
 mod sampler_loop;
 mod schedule;
+mod shutdown_notice;
 mod stop;
 mod threads;
 
@@ -56,6 +57,7 @@ use network::NetworkParts;
 use network_loop::NetworkLoop;
 use reload::Reloader;
 use sampler_loop::{SamplerLoop, run_sampler};
+use shutdown_notice::ShutdownNotice;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use strobe_wire::limits::FRAME_BYTES_MAX;
@@ -217,6 +219,7 @@ fn set_up(
         shipper,
         spool: spool_section,
         reload_slot,
+        shutdown: ShutdownNotice::new(sampler_config.rootfs, &config.dir, Arc::clone(&table)),
         #[cfg(feature = "inputs")]
         inputs: inputs::start(&config.inputs, Some(hello.instance), &table, &stop)?
             .map(|i| i.outbox()),

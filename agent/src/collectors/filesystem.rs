@@ -4,8 +4,8 @@
 //! them; the first tick at which all have answered, or [`WAIT_NS`] has passed, has the row.
 
 use super::common::{
-    Collector, ColumnValues, CounterRepair, FileRoots, GAUGE, MountFilter, PollContext,
-    PollOutcome, PolledSource, column, unexpectedly_readonly,
+    Collector, ColumnValues, CounterRepair, FileRoots, GAUGE, MountFilter, MountIntent,
+    MountPoints, PollContext, PollOutcome, PolledSource, ReadOnlyCause, column,
 };
 use crate::kernel::open_file::{FileShape, OpenFile, ReadBuffer};
 use crate::kernel::statfs_pool::{StatfsPool, StatfsResult, StatfsTarget, statfs_space};
@@ -37,8 +37,8 @@ struct MountTable {
     last: Vec<u8>,
     list: Vec<MountEntry>,
     index_by_key: HashMap<Vec<u8>, usize>,
-    /// The mount points that were read-only against their settings at the start, and have been ever since.
-    unexpected: Vec<PathBuf>,
+    intent: MountIntent,
+    intent_gauges: Vec<IntentGauge>,
     /// Mounts that there is no room for.
     refused: usize,
     pool: StatfsPool,
@@ -60,10 +60,16 @@ pub(super) struct MountEntry {
     path: PathBuf,
     kind: String,
     readonly: bool,
-    /// Whether it has the column that says that it is meant to be writable.
-    is_unexpected: bool,
     /// Identifies it by device, mount point and type.
     key: Vec<u8>,
+}
+
+/// A series that compares a mount with what was meant.
+#[derive(Debug)]
+struct IntentGauge {
+    key: Vec<u8>,
+    column: Column,
+    value: u64,
 }
 
 impl PolledSource for MountTable {
@@ -81,8 +87,11 @@ impl PolledSource for MountTable {
     }
 
     fn columns(&self, key: &[u8], _uname: &Uname) -> Vec<Column> {
-        let mount = self.index_by_key.get(key).and_then(|at| self.list.get(*at));
-        mount.map(MountEntry::columns).unwrap_or_default()
+        if let Some(mount) = self.index_by_key.get(key).and_then(|at| self.list.get(*at)) {
+            return mount.columns();
+        }
+        let gauge = self.intent_gauges.iter().find(|gauge| gauge.key == key);
+        gauge.map(|gauge| gauge.column.clone()).into_iter().collect()
     }
 
     fn settle(&mut self, now_ns: u64, buffer: &mut ReadBuffer, timeout: Duration) {
@@ -114,10 +123,8 @@ impl MountTable {
             last: Vec::new(),
             list: Vec::new(),
             index_by_key: HashMap::new(),
-            unexpected: match cfg!(feature = "small") {
-                true => Vec::new(),
-                false => unexpectedly_readonly(roots),
-            },
+            intent: MountIntent::new(roots),
+            intent_gauges: Vec::new(),
             refused: 0,
             pool: StatfsPool::new(statfs_space),
             interval_ns: roots.filesystem_interval_ms.saturating_mul(1_000_000),
@@ -173,15 +180,13 @@ impl MountTable {
         let Some(bytes) = bytes else { return false };
 
         // Parsing allocates, so it is done only when the text has changed.
-        if bytes != self.last {
+        let has_changed = bytes != self.last;
+        if has_changed {
             self.list_changes += 1;
             self.last.clear();
             self.last.extend_from_slice(bytes);
             self.list = select_mounts(bytes, &self.rootfs, &self.filter);
             self.refused = truncate_mounts(&mut self.list);
-            if !cfg!(feature = "small") {
-                self.mark_unexpected();
-            }
             let index_by_key = self.list.iter().enumerate();
             self.index_by_key =
                 index_by_key.map(|(at, mount)| (mount.key().to_owned(), at)).collect();
@@ -196,16 +201,51 @@ impl MountTable {
             };
             self.pool.set_targets(&self.list.iter().map(target).collect::<Vec<_>>());
         }
+
+        if cfg!(not(feature = "small")) && (self.intent.refresh() || has_changed) {
+            self.intent_gauges = self.read_only_gauges();
+            self.intent_gauges.extend(self.fstab_gauges());
+        }
         true
     }
 
-    fn mark_unexpected(&mut self) {
-        for mount in &mut self.list {
-            mount.is_unexpected = mount.readonly && self.unexpected.contains(&mount.path);
+    fn read_only_gauges(&self) -> Vec<IntentGauge> {
+        let mut read_only = self.list.iter().filter(|mount| mount.readonly).peekable();
+        if read_only.peek().is_none() {
+            return Vec::new();
         }
-        let is_marked =
-            |path: &PathBuf| self.list.iter().any(|it| it.is_unexpected && it.path == *path);
-        self.unexpected.retain(is_marked);
+
+        let causes = self.intent.read_only_causes();
+        let gauge_of = |mount: &MountEntry| {
+            let name = match causes.get(&mount.path)? {
+                ReadOnlyCause::Unexpected => "strobe_filesystem_readonly_unexpected",
+                ReadOnlyCause::Intended => "strobe_filesystem_readonly_intended",
+            };
+            Some(IntentGauge::new(column(name, &mount.labels(), GAUGE), mount.key(), true))
+        };
+        read_only.filter_map(gauge_of).collect()
+    }
+
+    fn fstab_gauges(&self) -> Vec<IntentGauge> {
+        // A mount that the filter leaves out may still be the one that fstab asks for.
+        let mut mounts = parse_mounts(&self.last);
+        mounts.iter_mut().for_each(|mount| mount.rebase(&self.rootfs));
+        let is_remote = |mount: &&MountEntry| !mount.answers_from_memory() && mount.point != "/";
+        let points = MountPoints {
+            all: mounts.iter().map(|mount| &*mount.path).collect(),
+            remote: mounts.iter().filter(is_remote).map(|mount| &*mount.path).collect(),
+        };
+
+        let mut gauges = Vec::new();
+        for required in self.intent.required_mounts(&points) {
+            let path = required.point.as_os_str().as_bytes();
+            let point = text(path);
+            if !self.filter.excludes_point(&point) && !self.filter.excludes_kind(required.kind) {
+                let column = column("strobe_fstab_mounted", &[("mountpoint", &point)], GAUGE);
+                gauges.push(IntentGauge::new(column, path, required.is_mounted));
+            }
+        }
+        gauges
     }
 
     fn is_ready(&self, now_ns: u64) -> bool {
@@ -215,6 +255,10 @@ impl MountTable {
 
     fn put(&mut self, now_ns: u64, out: &mut ColumnValues) {
         (0..self.refused).for_each(|_| out.refuse());
+        for IntentGauge { key, value, .. } in &self.intent_gauges {
+            out.put(0, key, &[Some(*value)], CounterRepair::None);
+        }
+
         let (list, mut hung) = (&self.list, 0);
         let answered = self.pool.answers(now_ns, |index, answer| {
             // The pool also lists calls that still hang on mounts that are gone.
@@ -231,6 +275,14 @@ impl MountTable {
         for mount in list {
             mount.put(StatfsResult::Pending, out);
         }
+    }
+}
+
+impl IntentGauge {
+    /// A mount's key has two zero bytes, and this one has one or three.
+    fn new(column: Column, subject: &[u8], is_true: bool) -> Self {
+        let key = [column.name.as_bytes(), subject].join(&0);
+        Self { key, column, value: u64::from(is_true) }
     }
 }
 
@@ -265,15 +317,7 @@ pub(super) fn parse_mounts(bytes: &[u8]) -> Vec<MountEntry> {
             let mut options = options.split(|byte| *byte == b',');
             let readonly = options.any(|option| option == b"ro" || option == b"emergency_ro");
             let path = PathBuf::from(OsStr::from_bytes(&path));
-            mounts.push(MountEntry {
-                device,
-                point,
-                path,
-                kind,
-                readonly,
-                is_unexpected: false,
-                key,
-            });
+            mounts.push(MountEntry { device, point, path, kind, readonly, key });
         }
     }
     mounts
@@ -301,13 +345,7 @@ impl MountEntry {
     }
 
     fn put(&self, answer: StatfsResult, out: &mut ColumnValues) {
-        let values = self.values(answer);
-        let used = values.get(..self.column_count()).unwrap_or_default();
-        out.put(0, self.key(), used, CounterRepair::None);
-    }
-
-    fn column_count(&self) -> usize {
-        COLUMN_NAMES.len() - usize::from(!self.is_unexpected)
+        out.put(0, self.key(), &self.values(answer), CounterRepair::None);
     }
 
     /// Returns its values in the order of [`columns`](Self::columns).
@@ -316,7 +354,7 @@ impl MountEntry {
             StatfsResult::Pending => [None; COLUMN_NAMES.len()],
             StatfsResult::Failed | StatfsResult::Hung => {
                 // Only `node_filesystem_device_error` has a value.
-                [Some(1), None, None, None, None, None, None, None]
+                [Some(1), None, None, None, None, None, None]
             }
             StatfsResult::Space(space) => [
                 Some(0),
@@ -326,16 +364,16 @@ impl MountEntry {
                 Some(space.available_bytes),
                 Some(space.files),
                 Some(space.files_free),
-                Some(1),
             ],
         }
     }
 
     pub(super) fn columns(&self) -> Vec<Column> {
-        let labels =
-            [("device", self.device.as_str()), ("fstype", &self.kind), ("mountpoint", &self.point)];
-        let names = COLUMN_NAMES.iter().take(self.column_count());
-        names.map(|name| column(name, &labels, GAUGE)).collect()
+        COLUMN_NAMES.iter().map(|name| column(name, &self.labels(), GAUGE)).collect()
+    }
+
+    fn labels(&self) -> [(&'static str, &str); 3] {
+        [("device", &self.device), ("fstype", &self.kind), ("mountpoint", &self.point)]
     }
 }
 
@@ -366,7 +404,7 @@ fn truncate_mounts(mounts: &mut Vec<MountEntry>) -> usize {
     over
 }
 
-const COLUMN_NAMES: [&str; 8] = [
+const COLUMN_NAMES: [&str; 7] = [
     "node_filesystem_device_error",
     "node_filesystem_readonly",
     "node_filesystem_size_bytes",
@@ -374,7 +412,6 @@ const COLUMN_NAMES: [&str; 8] = [
     "node_filesystem_avail_bytes",
     "node_filesystem_files",
     "node_filesystem_files_free",
-    "strobe_filesystem_readonly_unexpected",
 ];
 /// The kernel signals mounts that come, go and change, but not a file system that it makes read-only
 /// after an error. So the list is read at least this often.

@@ -50,6 +50,7 @@ fn add_members(dir: &Path, device: &str, found: &mut DiscoveredFiles) {
             column("node_md_raid_disks"),
         );
         found.add_value(dir.join("degraded"), ValueFormat::Unsigned(1), column("node_md_degraded"));
+        found.add_value(dir.join("level"), ValueFormat::Is("raid1"), column("strobe_md_mirror"));
     });
 
     // An array without redundancy has no such file, and node_exporter reports 0.

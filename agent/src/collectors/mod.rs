@@ -96,6 +96,7 @@ mod zoneinfo;
 pub(crate) use crate::kernel::process_files::page_bytes;
 use common::Collector;
 pub(crate) use common::{COUNTER, GAUGE, column};
+pub(crate) use systemd::is_systemd_stopping;
 
 /// Every collector that the agent knows.
 ///

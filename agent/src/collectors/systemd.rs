@@ -297,6 +297,17 @@ const fn property(
     UnitProperty { kind, arguments: [interface, name], slot }
 }
 
+/// Returns whether systemd says that the system is shutting down. Without systemd or its bus, that is not known.
+pub(crate) fn is_systemd_stopping(rootfs: &Path) -> bool {
+    let ask = || {
+        let mut bus = DbusConnection::connect(&rootfs.join(BUS_SOCKET)).ok()?;
+        let strings = &[MANAGER_CALL.interface, "SystemState"];
+        let call = DbusCall { interface: PROPERTIES, member: "Get", strings, ..MANAGER_CALL };
+        bus.call_all(&[call]).ok()?.pop()??.variant_text()
+    };
+    rootfs.join("run/systemd/system").is_dir() && ask().is_some_and(|state| state == "stopping")
+}
+
 pub(super) const BUS_SOCKET: &str = "run/dbus/system_bus_socket";
 /// Lists all units. The other calls differ from it in a few fields.
 pub(super) const MANAGER_CALL: DbusCall<'_> = DbusCall {

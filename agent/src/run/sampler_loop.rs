@@ -5,6 +5,7 @@ use super::network_loop::SamplerHandle;
 use super::priority::{ChildPriority, raise_priority};
 use super::reload::ReloadSlot;
 use super::schedule::{TickSchedule, WakeReason, start_timer, wait_for_tick};
+use super::shutdown_notice::ShutdownNotice;
 use super::stop::StopHandle;
 use crate::clock;
 #[cfg(feature = "inputs")]
@@ -28,6 +29,7 @@ pub(super) struct SamplerLoop {
     pub(super) shipper: Option<BurstShipper>,
     pub(super) spool: SpoolSection,
     pub(super) reload_slot: Arc<ReloadSlot>,
+    pub(super) shutdown: ShutdownNotice,
     /// Rows of other inputs, if there are any.
     #[cfg(feature = "inputs")]
     pub(super) inputs: Option<RowOutbox>,
@@ -56,6 +58,7 @@ pub(super) fn run_sampler(
     if let Some(host) = parts.cloned_from {
         sealer.event(tick(), "cloned", &format!("the disk is a copy of host {host}'s"));
     }
+    parts.shutdown.at_start(tick(), &mut sealer);
 
     loop {
         let now = tick();
@@ -85,7 +88,10 @@ pub(super) fn run_sampler(
         reload_slot.ticked();
         sampler_handle.ticked(Instant::now());
         if wait_for_tick(&mut plan, stop)? == WakeReason::Stopped {
-            sealer.event(tick(), "stop", "the agent was stopped");
+            let is_shutdown = parts.shutdown.at_stop(tick(), &mut sealer);
+            let why =
+                if is_shutdown { "the system was shut down" } else { "the agent was stopped" };
+            sealer.event(tick(), "stop", why);
             return Ok(());
         }
 

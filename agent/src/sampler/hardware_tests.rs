@@ -62,7 +62,10 @@ fn captured_arrays_are_healthy_or_say_what_they_have_lost() {
         ("btrfs-degraded", &["node_btrfs_device_errors_total", "strobe_btrfs_devices_missing"]),
     ] {
         let values = SampledHost::new(&arrays.join(name)).read();
-        let is_sign = |series: &str| SIGNS.iter().any(|prefix| series.starts_with(prefix));
+        let is_sign = |series: &str| {
+            SIGNS.iter().any(|prefix| series.starts_with(prefix))
+                && !series.starts_with("strobe_md_mirror")
+        };
         assert!(values.keys().any(|series| is_sign(series)), "{name}");
 
         let raised = values.iter().filter(|(series, value)| is_sign(series) && **value > 0.0);

@@ -10,6 +10,7 @@ mod device_filter;
 mod discovered_files;
 mod entry;
 mod file_format;
+mod fstab;
 mod guest_paths;
 #[cfg(feature = "logs")]
 mod kubelet;
@@ -43,7 +44,7 @@ pub(crate) use file_format::FileFormat;
 pub(crate) use guest_paths::{Guest, Runtime};
 pub(crate) use listed_file::{HOST_SECTION, ListedFile, TABLE_LINE_BYTES_MAX};
 pub(crate) use mount_filter::MountFilter;
-pub(crate) use mount_intent::unexpectedly_readonly;
+pub(crate) use mount_intent::{MountIntent, MountPoints, ReadOnlyCause};
 pub(crate) use name_filters::NameFilters;
 pub(crate) use per_cpu_table::{parse_per_cpu, per_cpu_columns};
 pub(crate) use roots::FileRoots;

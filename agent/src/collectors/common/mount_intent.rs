@@ -1,98 +1,233 @@
-//! Finds the file systems that are read-only although they are meant to be writable.
+//! Compares the mounts with what was meant: by /etc/fstab, and by whoever has made one read-only.
 //!
-//! A change to read-only shows in a mount's history. This is for one that was read-only before the agent started, as
-//! after a failed check at boot. The files are read once, so that a disk that hangs later does not stop the sampler.
+//! `mount -o remount,ro` marks both the mount and its superblock. After an error the kernel marks only the superblock,
+//! and a sandbox only the mount.
 
+use super::fstab::{FstabEntry, FstabFile, has_option, path_of};
 use super::roots::FileRoots;
-use crate::kernel::text::{lines, unescape_octal};
-use std::ffi::OsStr;
+use crate::kernel::text::lines;
+use std::collections::{HashMap, HashSet};
 use std::fs;
-use std::os::unix::ffi::OsStrExt;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
-/// Returns their mount points, as the host sees them.
-pub(crate) fn unexpectedly_readonly(roots: &FileRoots) -> Vec<PathBuf> {
-    // Without one of the files, fewer mounts are known to be meant otherwise. Many systems have no fstab.
-    let mountinfo = fs::read(roots.procfs.join("1/mountinfo"))
-        .or_else(|_| fs::read(roots.procfs.join("self/mountinfo")));
-    let fstab = fs::read(roots.rootfs.join("etc/fstab"));
-    compare(&mountinfo.unwrap_or_default(), &fstab.unwrap_or_default(), &roots.rootfs)
+/// The fstab of a host, and where its mounts are listed.
+#[derive(Debug)]
+pub(crate) struct MountIntent {
+    procfs: PathBuf,
+    rootfs: PathBuf,
+    fstab: FstabFile,
 }
 
-fn compare(mountinfo: &[u8], fstab: &[u8], rootfs: &Path) -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    for line in lines(mountinfo) {
-        // proc(5): the 5th and 6th fields are the mount's, and the last has the options of its superblock.
-        let fields = Vec::from_iter(line.split(|byte| *byte == b' '));
-        let [_, _, _, _, point, own_options, .., shared_options] = fields[..] else { continue };
-        let point = path_of(point);
-        let point = Path::new("/").join(point.strip_prefix(rootfs).unwrap_or(&point));
+/// Why a mount is read-only, where that is known.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum ReadOnlyCause {
+    Unexpected,
+    Intended,
+}
 
-        // A sandbox or a container has read-only mounts of file systems that are writable.
-        let has_stopped = has_option(shared_options, b"emergency_ro");
-        let is_meant_writable = || !has_option(own_options, b"ro") || is_writable_in(fstab, &point);
-        if has_stopped || has_option(shared_options, b"ro") && is_meant_writable() {
-            found.push(point);
-        }
+/// A mount point that fstab requires.
+#[derive(PartialEq, Eq, Debug)]
+pub(crate) struct RequiredMount<'a> {
+    pub(crate) point: &'a Path,
+    pub(crate) kind: &'a str,
+    pub(crate) is_mounted: bool,
+}
+
+/// The mount points of a host, as it sees them.
+#[derive(Debug, Default)]
+pub(crate) struct MountPoints<'a> {
+    pub(crate) all: HashSet<&'a Path>,
+    /// Those below which a look-up can wait for a server.
+    pub(crate) remote: HashSet<&'a Path>,
+}
+
+impl MountIntent {
+    pub(crate) fn new(roots: &FileRoots) -> Self {
+        let fstab = FstabFile::default();
+        Self { procfs: roots.procfs.clone(), rootfs: roots.rootfs.clone(), fstab }
     }
-    found
+
+    /// Reads fstab if it has changed, and returns whether it has.
+    pub(crate) fn refresh(&mut self) -> bool {
+        self.fstab.refresh(&self.rootfs)
+    }
+
+    /// Returns the causes by mount point.
+    pub(crate) fn read_only_causes(&self) -> HashMap<PathBuf, ReadOnlyCause> {
+        // Without the file no cause is known, and the rule goes by a mount's history.
+        let mountinfo = fs::read(self.procfs.join("1/mountinfo"))
+            .or_else(|_| fs::read(self.procfs.join("self/mountinfo")));
+        self.causes_in(&mountinfo.unwrap_or_default())
+    }
+
+    /// Returns what fstab requires, apart from the root.
+    pub(crate) fn required_mounts(&self, mounted: &MountPoints<'_>) -> Vec<RequiredMount<'_>> {
+        let entries = self.fstab.entries.iter();
+        let required =
+            entries.filter(|entry| entry.is_required() && entry.point.parent().is_some());
+        required
+            .map(|FstabEntry { point, kind, .. }| {
+                let is_mounted = mounted.all.contains(&**point)
+                    || mounted.all.contains(&*self.resolve(point, &mounted.remote));
+                RequiredMount { point, kind, is_mounted }
+            })
+            .collect()
+    }
+
+    fn causes_in(&self, mountinfo: &[u8]) -> HashMap<PathBuf, ReadOnlyCause> {
+        let mut causes = HashMap::new();
+        for line in lines(mountinfo) {
+            // proc(5): the 5th and 6th fields are the mount's, and the last has the options of its superblock.
+            let fields = Vec::from_iter(line.split(|byte| *byte == b' '));
+            let [_, _, _, _, point, own, .., shared] = fields[..] else { continue };
+            let point = path_of(point);
+            let point = Path::new("/").join(point.strip_prefix(&self.rootfs).unwrap_or(&point));
+
+            // A later mount covers an earlier one.
+            match self.cause_of(&point, has_option(own, "ro"), shared) {
+                Some(cause) => causes.insert(point, cause),
+                None => causes.remove(&point),
+            };
+        }
+        causes
+    }
+
+    fn cause_of(
+        &self,
+        point: &Path,
+        is_mount_ro: bool,
+        superblock: &[u8],
+    ) -> Option<ReadOnlyCause> {
+        let entry = self.fstab.entry(point);
+        let wants_writable = entry.is_some_and(FstabEntry::wants_writable);
+        if has_option(superblock, "emergency_ro")
+            || has_option(superblock, "ro") && (!is_mount_ro || wants_writable)
+        {
+            return Some(ReadOnlyCause::Unexpected);
+        }
+
+        // The root is mounted read-only at first, needs no entry, and stays so after a failed check.
+        let may_have_failed_check = entry.is_none() && point.parent().is_none();
+        (is_mount_ro && !wants_writable && !may_have_failed_check)
+            .then_some(ReadOnlyCause::Intended)
+    }
+
+    /// Follows symbolic links as the host would, but never into a remote file system.
+    fn resolve(&self, point: &Path, remote: &HashSet<&Path>) -> PathBuf {
+        let mut rest = point.to_owned();
+        let mut resolved = PathBuf::from("/");
+        for _ in 0..RESOLVE_STEPS_MAX {
+            let mut components = rest.components();
+            let Some(next) = components.next() else { break };
+            let after = components.as_path().to_owned();
+            match next {
+                Component::ParentDir => _ = resolved.pop(),
+                _ => resolved.push(next),
+            }
+            rest = after;
+
+            if remote.contains(&*resolved) {
+                break;
+            }
+            // An error means that it is no link.
+            let relative = resolved.strip_prefix("/").unwrap_or(&resolved);
+            if let Ok(target) = fs::read_link(self.rootfs.join(relative)) {
+                resolved.pop();
+                rest = target.join(rest);
+            }
+        }
+        resolved.join(rest)
+    }
 }
 
-fn is_writable_in(fstab: &[u8], point: &Path) -> bool {
-    let options_of = |line| {
-        let mut fields = <[u8]>::split(line, u8::is_ascii_whitespace).filter(|it| !it.is_empty());
-        let is_comment = fields.next()?.starts_with(b"#");
-        let is_wanted = !is_comment && path_of(fields.next()?) == point;
-        is_wanted.then(|| fields.nth(1).unwrap_or_default())
-    };
-
-    // Of several lines for one mount point, the last is on top. A bind mount inherits from its source.
-    let options = lines(fstab).filter_map(options_of).last();
-    options.is_some_and(|options| {
-        ![&b"ro"[..], b"bind", b"rbind", b"noauto"].iter().any(|name| has_option(options, name))
-    })
-}
-
-fn has_option(options: &[u8], name: &[u8]) -> bool {
-    options.split(|byte| *byte == b',').any(|option| option == name)
-}
-
-fn path_of(field: &[u8]) -> PathBuf {
-    PathBuf::from(OsStr::from_bytes(&unescape_octal(field)))
-}
+/// It ends a cycle of links.
+const RESOLVE_STEPS_MAX: usize = 64;
 
 #[cfg(test)]
 mod tests {
+    use super::super::fstab::parse;
+    use super::ReadOnlyCause::{Intended, Unexpected};
     use super::*;
 
-    fn is_found(own: &str, shared: &str, fstab: &str) -> bool {
-        let mountinfo =
-            format!("30 1 8:1 / /host/my\\040data {own} shared:1 - ext4 /dev/a {shared}\n");
-        let found = compare(mountinfo.as_bytes(), fstab.as_bytes(), Path::new("/host"));
-        assert!(found.iter().all(|point| point == Path::new("/my data")), "{found:?}");
-        !found.is_empty()
+    fn intent(rootfs: &Path) -> MountIntent {
+        MountIntent::new(&FileRoots { rootfs: rootfs.to_owned(), ..FileRoots::default() })
+    }
+
+    fn cause_at(point: &str, own: &str, shared: &str, fstab: &str) -> Option<ReadOnlyCause> {
+        let mut intent = intent(Path::new("/host"));
+        intent.fstab.entries = parse(fstab.as_bytes());
+        let mountinfo = format!("30 1 8:1 / /host{point} {own} shared:1 - ext4 /dev/a {shared}\n");
+        intent.causes_in(mountinfo.as_bytes()).get(&path_of(point.as_bytes())).copied()
+    }
+
+    fn cause(own: &str, shared: &str, fstab: &str) -> Option<ReadOnlyCause> {
+        cause_at("/my\\040data", own, shared, fstab)
     }
 
     #[test]
     fn fstab_says_what_a_read_only_file_system_was_meant_to_be() {
         for (fstab, wanted) in [
-            ("UUID=1 /my\\040data ext4 errors=remount-ro 0 1\n", true),
-            ("  UUID=1\t/my\\040data/\text4\tdefaults\r\n", true),
-            ("UUID=1 /my\\040data ext4", true),
-            ("UUID=1 /my\\040data ext4 noatime,ro 0 1\n", false),
-            ("UUID=1 /my\\040data ext4 noauto 0 1\n", false),
-            ("#UUID=1 /my\\040data ext4 defaults 0 1\n", false),
-            ("UUID=1 /other ext4 defaults 0 1\n", false),
-            ("", false),
+            ("UUID=1 /my\\040data ext4 errors=remount-ro 0 1\n", Unexpected),
+            ("  UUID=1\t/my\\040data/\text4\tdefaults\r\n", Unexpected),
+            ("UUID=1 /my\\040data ext4", Unexpected),
+            ("UUID=1 /my\\040data ext4 noatime,ro 0 1\n", Intended),
+            ("UUID=1 /my\\040data ext4 noauto 0 1\n", Intended),
+            ("#UUID=1 /my\\040data ext4 defaults 0 1\n", Intended),
+            ("UUID=1 /other ext4 defaults 0 1\n", Intended),
+            ("", Intended),
         ] {
-            assert_eq!(is_found("ro,relatime", "ro", fstab), wanted, "{fstab}");
+            assert_eq!(cause("ro,relatime", "ro", fstab), Some(wanted), "{fstab}");
         }
     }
 
     #[test]
     fn an_error_shows_in_the_superblock_and_a_sandbox_does_not() {
-        assert!(is_found("rw", "ro,errors=remount-ro", ""));
-        assert!(is_found("rw", "rw,emergency_ro", ""));
-        assert!(!is_found("ro", "rw", "UUID=1 /my\\040data ext4 defaults"));
+        let read_only = "UUID=1 /my\\040data ext4 ro";
+        assert_eq!(cause("rw", "ro,errors=remount-ro", read_only), Some(Unexpected));
+        assert_eq!(cause("rw", "rw,emergency_ro", ""), Some(Unexpected));
+        assert_eq!(cause("ro", "rw", "UUID=1 /my\\040data ext4 defaults"), None);
+        assert_eq!(cause("rw", "rw", read_only), None);
+    }
+
+    #[test]
+    fn a_root_is_read_only_by_intent_only_if_fstab_says_so() {
+        assert_eq!(cause_at("/", "ro", "ro", ""), None);
+        assert_eq!(cause_at("/", "ro", "ro", "/dev/a / ext4 ro"), Some(Intended));
+    }
+
+    #[test]
+    fn required_mounts_follow_links_and_changes_of_fstab() {
+        let root = tempfile::tempdir().unwrap();
+        fs::create_dir_all(root.path().join("etc")).unwrap();
+        for (link, target) in [("home", "/var/home"), ("etc/up", "../srv"), ("loop", "loop")] {
+            std::os::unix::fs::symlink(target, root.path().join(link)).unwrap();
+        }
+        let mut intent = intent(root.path());
+        let all = ["/", "/data", "/var/home", "/srv/www"].map(Path::new).into();
+        let mounted = MountPoints { all, ..MountPoints::default() };
+        let required = |intent: &MountIntent| {
+            let texts = intent.required_mounts(&mounted).into_iter();
+            Vec::from_iter(
+                texts.map(|mount| format!("{} {}", mount.point.display(), mount.is_mounted)),
+            )
+        };
+        assert!(!intent.refresh());
+
+        let fstab = "\u{feff}# <file system> /comment ext4\n\
+            a / ext4 defaults\nb /data/ xfs defaults\nc /home ext4\nd /etc/up/www none bind\n\
+            nas:/ /nas nfs _netdev\ne /loop ext4 rw\nf none swap sw\ng /swap swap sw\n\
+            h /usb vfat user,noauto\ni /opt ext4 nofail\nj /auto nfs x-systemd.automount\n\
+            k /twice ext4 rw\nl /twice ext4 noauto\n";
+        fs::write(root.path().join("etc/fstab"), fstab).unwrap();
+        assert!(intent.refresh());
+        assert_eq!(
+            required(&intent),
+            ["/data true", "/home true", "/etc/up/www true", "/nas false", "/loop false"]
+        );
+        assert!(!intent.refresh());
+
+        fs::remove_file(root.path().join("etc/fstab")).unwrap();
+        assert!(intent.refresh());
+        assert_eq!(required(&intent), [""; 0]);
     }
 }
