@@ -74,7 +74,7 @@ struct CheckOptions {
     /// Check a job that should run this often, such as 1d; prints the URL that it reports to.
     #[arg(long, conflicts_with = "cron")]
     every: Option<String>,
-    /// Check a job that should run at these times, such as '30 2 * * *'.
+    /// Check a job that should run at these times, such as '30 2 * * *', or as in systemd's OnCalendar, 'Mon..Fri 02:30'.
     #[arg(long)]
     cron: Option<String>,
     /// The time zone of --cron, such as Europe/Berlin; by default UTC.

@@ -1,5 +1,6 @@
 //! When a checked job should run.
 
+use super::on_calendar::{CalendarError, CalendarEvent};
 use croner::Cron;
 use croner::parser::{CronParser, FixedTimeRule, Seconds, Year};
 use jiff::Timestamp;
@@ -32,6 +33,12 @@ pub(crate) enum ScheduleError {
     Zone(String),
     #[error("expected the five fields of a crontab, such as \"30 2 * * *\": {0}")]
     Cron(String),
+    #[error(
+        "expected the five fields of a crontab, such as \"30 2 * * *\", or an OnCalendar event, such as \"Mon..Fri 02:30\": {0}"
+    )]
+    Calendar(#[from] CalendarError),
+    #[error("the schedule is in the time zone {0}, so leave out the other one")]
+    TwoZones(String),
     #[error("the cron expression matches no date")]
     Never,
 }
@@ -75,36 +82,61 @@ impl JobSpec {
 impl JobSchedule {
     /// Returns when the run that follows one at `after_ms` is due.
     pub(crate) fn next_ms(&self, after_ms: i64) -> Result<i64, ScheduleError> {
-        let cron = match (self.every_ms, &self.cron) {
+        let text = match (self.every_ms, &self.cron) {
             (Some(every_ms), None) if self.zone.is_none() => return Ok(after_ms + every_ms),
-            (None, Some(cron)) => parse_cron(cron)?,
+            (None, Some(text)) => text,
             _ => return Err(ScheduleError::Ambiguous),
-        };
-        let zone = match &self.zone {
-            Some(name) => TimeZone::get(name).map_err(|_| ScheduleError::Zone(name.clone()))?,
-            None => TimeZone::UTC,
         };
         let after =
             Timestamp::from_second(after_ms / 1000 + CLOCK_LEAD_S).or(Err(ScheduleError::Never))?;
-        let next = cron
-            .find_next_occurrence(&after.to_zoned_datetime(zone), false)
-            .or(Err(ScheduleError::Never))?;
-        Ok(next.timestamp().as_millisecond())
+
+        // An event of systemd has at most four words.
+        if text.starts_with('@') || text.split(' ').count() >= CRON_FIELDS {
+            let cron = parse_cron(text)?;
+            let after = after.to_zoned_datetime(zone_named(self.zone.as_deref())?);
+            let next = cron.find_next_occurrence(&after, false).or(Err(ScheduleError::Never))?;
+            return Ok(next.timestamp().as_millisecond());
+        }
+
+        let event = CalendarEvent::parse(text)?;
+        let zone = zone_named(event.zone.as_deref().or(self.zone.as_deref()))?;
+        if let Some((own, other)) = event.zone.as_ref().zip(self.zone.as_ref())
+            && own != other
+        {
+            return Err(ScheduleError::TwoZones(own.clone()));
+        }
+        Ok(event.next_after(after, &zone).ok_or(ScheduleError::Never)?.as_millisecond())
+    }
+}
+
+fn zone_named(name: Option<&str>) -> Result<TimeZone, ScheduleError> {
+    match name {
+        Some(name) => TimeZone::get(name).map_err(|_| ScheduleError::Zone(name.to_owned())),
+        None => Ok(TimeZone::UTC),
     }
 }
 
 fn parse_cron(text: &str) -> Result<Cron, ScheduleError> {
     // For cron itself, one of the two days is enough only if neither begins with a star.
     let needs_both_days = text.split(' ').skip(2).step_by(2).any(|day| day.starts_with('*'));
+
+    // When the clock changes, Vixie cron neither skips nor repeats a job unless its minute or hour begins with a star.
+    let follows_clock =
+        text == "@hourly" || text.split(' ').take(2).any(|field| field.starts_with('*'));
+    let fixed_times = if follows_clock { FixedTimeRule::NoWildcard } else { FixedTimeRule::All };
+
     let parser = CronParser::builder()
         .seconds(Seconds::Disallowed)
         .year(Year::Disallowed)
         .dom_and_dow(needs_both_days)
-        .fixed_time_rule(FixedTimeRule::NoWildcard);
+        // BusyBox and many schedulers take `0/5`.
+        .sloppy_ranges(true)
+        .fixed_time_rule(fixed_times);
     parser.build().parse(text).map_err(|why| ScheduleError::Cron(why.to_string()))
 }
 
 pub(super) const JOB_OPTIONS: [&str; 4] = ["every", "cron", "zone", "grace"];
+const CRON_FIELDS: usize = 5;
 const GRACE_MS: i64 = 3_600_000;
 const DAY_MS: u64 = 86_400_000;
 const NAME_BYTES_MAX: usize = 100;
@@ -126,6 +158,13 @@ mod tests {
             ("0 1 15 * mon", "01-02T12:00", "01-04T00:00"),
             ("0 1 */2 * mon", "01-02T12:00", "01-11T00:00"),
             ("0 1 * * 7", "01-02T12:00", "01-03T00:00"),
+            ("23 0-23/2 * * *", "10-31T00:24", "10-31T03:23"),
+            ("23 0-23/2 * * *", "03-27T23:24", "03-28T01:00"),
+            ("23 */2 * * *", "10-31T00:24", "10-31T01:23"),
+            ("@hourly", "10-31T00:24", "10-31T01:00"),
+            ("0/5 * * * *", "01-02T12:01", "01-02T12:05"),
+            ("Mon..Fri 02:30", "01-02T12:00", "01-04T01:30"),
+            ("OnCalendar=daily Europe/Berlin", "01-02T12:00", "01-02T23:00"),
             ("@daily", "01-02T12:00", "01-02T23:00"),
         ] {
             let schedule = JobSchedule {

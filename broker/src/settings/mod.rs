@@ -9,5 +9,6 @@ pub(crate) mod ingest_threads;
 pub(crate) mod job_spec;
 pub(crate) mod keys;
 pub(crate) mod live;
+mod on_calendar;
 pub(crate) mod running;
 pub(crate) mod scaling;

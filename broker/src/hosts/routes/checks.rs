@@ -42,7 +42,7 @@ pub(crate) struct NewCheck {
     labels: Option<String>,
     /// Makes it a job that should run this often, such as `1d`.
     every: Option<String>,
-    /// Makes it a job that should run at these times, such as `30 2 * * *`.
+    /// Makes it a job that should run at these times, such as `30 2 * * *`, or as in systemd's `OnCalendar`, `Mon..Fri 02:30`.
     cron: Option<String>,
     /// The time zone of `cron`. By default, UTC.
     zone: Option<String>,

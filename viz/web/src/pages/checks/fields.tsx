@@ -85,7 +85,14 @@ function ScheduleFields({ draft, bind }: FieldsProps): VNode {
       <RadioGroup label="Schedule" choices={SCHEDULES} {...bind("schedule")} />
       {draft.schedule === "cron" ? (
         <FieldRow>
-          <TextField label="Expression" placeholder="30 2 * * *" code required {...bind("cron")} />
+          <TextField
+            label="Expression"
+            placeholder="30 2 * * *"
+            help="As in a crontab, or in systemd's OnCalendar."
+            code
+            required
+            {...bind("cron")}
+          />
           <TextField label="Time zone" placeholder="UTC" {...bind("zone")} />
         </FieldRow>
       ) : (

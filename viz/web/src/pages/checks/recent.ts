@@ -73,10 +73,14 @@ function isCurrent(known: RecentResults, check: ListedCheck, nowMs: number): boo
 
 /** Estimates the time between runs from the minute and hour fields. */
 function cronSeconds(cron: string): number {
-  const [minute = "", hour = ""] = cron.split(/\s+/);
+  // An event of systemd has a time such as `*:0/5`, or is a word such as `hourly`.
+  const [, eventHour, eventMinute] =
+    /([^\s:=]+):([^\s:]+)/.exec(cron.replace("minutely", "*:*").replace("hourly", "*:0")) ?? [];
+  const [minute = "", hour = ""] = eventHour ? [eventMinute, eventHour] : cron.split(/\s+/);
   const stride = (field: string) => Number(field.split("/")[1] ?? 1);
-  if (!hour.startsWith("*")) return DAY_S;
-  return minute.startsWith("*") ? stride(minute) * 60 : stride(hour) * 3600;
+  const repeats = (field: string) => field.startsWith("*") || field.includes("/");
+  if (!repeats(hour)) return DAY_S;
+  return repeats(minute) ? stride(minute) * 60 : stride(hour) * 3600;
 }
 
 /** Parses a duration as the broker lists it, such as `1h30m`. */
