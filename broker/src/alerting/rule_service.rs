@@ -153,15 +153,20 @@ impl RuleService {
     ) -> Result<(), ServiceError> {
         check_name(name)?;
         self.documents.admit_log_rules()?;
+        let mut needs_episode_support = false;
         self.documents.edit_rule_file(name, author, |old| {
             let text = edit(old)?;
             let parsed = text.as_ref().map(|text| RuleFile::parse(name, text.as_bytes()));
             let parsed = parsed.transpose().map_err(ServiceError::invalid)?;
-            if parsed.is_some_and(|file| file.needs_episode_support()) {
+            needs_episode_support = parsed.is_some_and(|file| file.needs_episode_support());
+            if needs_episode_support {
                 self.documents.check_episode_support()?;
             }
             Ok(text)
-        })
+        })?;
+
+        // This keeps older brokers from joining. It cannot be part of the change above.
+        if needs_episode_support { self.documents.admit_rule_episodes() } else { Ok(()) }
     }
 
     pub(crate) fn remove(&self, name: &str, author: &str) -> Result<(), ServiceError> {

@@ -8,7 +8,7 @@ use super::grant_service::GrantService;
 use super::host_service::HostService;
 use crate::cluster::join_hash;
 use crate::cluster::join_terms::{JoinTerms, secret_in_question};
-use crate::cluster::join_version::{is_older_broker, obstacle_to_older_broker};
+use crate::cluster::join_version::obstacle_to_joining;
 use crate::cluster::secret::is_reusable;
 use crate::cluster::secret::join_token;
 use crate::http::error::ServiceError;
@@ -248,9 +248,9 @@ impl<'a> AdmissionRound<'a> {
     }
 
     fn check_version(&self, disk: u64) -> Result<(), ServiceError> {
-        match self.service.plane.read(obstacle_to_older_broker)? {
-            Some(why) if is_older_broker(disk) => Err(ServiceError::refused(why)),
-            _ => Ok(()),
+        match self.service.plane.read(move |state| obstacle_to_joining(state, disk))? {
+            Some(why) => Err(ServiceError::refused(why)),
+            None => Ok(()),
         }
     }
 
