@@ -5,6 +5,7 @@ use crate::client::{
     partial_table, time_cell,
 };
 use serde_json::Value;
+use strobe_rules::log_rules::is_logql_chart;
 use strobe_wire::foreign;
 
 #[derive(Debug, clap::Args)]
@@ -73,7 +74,7 @@ pub(super) fn history(args: &AlertHistoryArgs) -> Result<String, String> {
             cell(&entry["name"]),
             cell(&entry["severity"]),
             labels,
-            summary_cell(&[&entry["summary"]], &entry["value"]),
+            summary_cell(&[&entry["summary"]], entry),
         ]
     };
 
@@ -116,20 +117,34 @@ fn alert_row(alert: &Value) -> Vec<String> {
         state,
         time_cell(&alert["starts_ms"]),
         labels_cell(&alert["labels"], &OWN_COLUMNS),
-        summary_cell(
-            &SUMMARY_NAMES.map(|name| &alert["annotations"][name]),
-            &alert["rule"]["value"],
-        ),
+        summary_cell(&SUMMARY_NAMES.map(|name| &alert["annotations"][name]), &alert["rule"]),
     ]
 }
 
-/// Returns the first of `texts` that is not empty, or else the alert's value.
-fn summary_cell(texts: &[&Value], value: &Value) -> String {
-    let text = texts.iter().filter_map(|text| text.as_str()).find(|text| !text.is_empty());
+/// Returns the first of `texts` that is not empty, or else the value of the alert's `rule`.
+fn summary_cell(texts: &[&Value], rule: &Value) -> String {
+    if let Some(text) = texts.iter().filter_map(|text| text.as_str()).find(|text| !text.is_empty())
+    {
+        return text.to_owned();
+    }
 
     // The API has Prometheus' notation, such as `9.5e+01`.
-    let number = value.as_str().and_then(|value| value.parse::<f64>().ok());
-    text.map(str::to_owned).or_else(|| Some(format!("value {}", number?))).unwrap_or_default()
+    let Some(Ok(number)) = rule["value"].as_str().map(str::parse::<f64>) else {
+        return String::new();
+    };
+    match rule["chart_expression"].as_str().is_some_and(is_line_count) {
+        true if number.total_cmp(&1.0).is_eq() => "1 matching log line".to_owned(),
+        true => format!("{number} matching log lines"),
+        false => format!("value {number}"),
+    }
+}
+
+/// Returns whether an expression is one sum of log lines, as that of a keyword rule is.
+fn is_line_count(expression: &str) -> bool {
+    is_logql_chart(expression)
+        && expression.starts_with("sum")
+        && expression.ends_with("]))")
+        && expression.matches("count_over_time(").count() == 1
 }
 
 /// Refuses a bare word, so that a mistyped command does not pass as a search that has found nothing.
@@ -144,3 +159,27 @@ const ALERTS_HEAD: [&str; 7] = ["ID", "ALERT", "SEVERITY", "STATE", "SINCE", "LA
 const OWN_COLUMNS: [&str; 2] = ["alertname", "severity"];
 /// Rule files differ in what they call the line that says what is wrong.
 const SUMMARY_NAMES: [&str; 4] = ["summary", "title", "message", "description"];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+    use strobe_rules::rule_file::RuleFile;
+
+    #[test]
+    fn an_alert_without_a_summary_says_what_its_value_counts() {
+        for (condition, value, wanted) in [
+            ("keyword: {contains: panic}", "1e+00", "1 matching log line"),
+            ("keyword: {levels: error, by: [instance]}", "1.2e+01", "12 matching log lines"),
+            ("expr: load > 1", "9.5e+01", "value 95"),
+        ] {
+            let text = format!("groups: [{{name: g, rules: [{{alert: A, {condition}}}]}}]");
+            let file = RuleFile::parse("f", text.as_bytes()).unwrap();
+            let chart = &file.rules().next().unwrap().chart_expression;
+            assert_eq!(
+                summary_cell(&[], &json!({"value": value, "chart_expression": chart})),
+                wanted
+            );
+        }
+    }
+}

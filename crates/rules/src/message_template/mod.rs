@@ -19,6 +19,7 @@ mod markup;
 mod default_html;
 mod default_names;
 mod default_text;
+mod subject;
 mod summary;
 
 mod functions;

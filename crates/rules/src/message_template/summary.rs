@@ -6,6 +6,7 @@
 use super::authors::AnnotationAuthors;
 use super::data::MessageInput;
 use super::markup::{NamedLink, TextLimit};
+use super::subject::{PLACE_LABELS, place_of, recovery_of, subject_of};
 use crate::alert::ReportedAlert;
 use crate::go_template::go_time::GoTime;
 use crate::labels::{ALERT_NAME, LabelSet};
@@ -58,13 +59,15 @@ impl MessageSummary {
             .into_iter()
             .partition(|alert| input.is_resolved(alert));
 
-        // While anything fires, the title is about that alone.
+        // While anything fires, the title begins with that.
         let leading = if firing.is_empty() { &resolved } else { &firing };
         let subject = subject_of(leading);
+        let recovery = if firing.is_empty() { String::new() } else { recovery_of(&resolved) };
         let shared = |names| shared_annotation(&firing, names, authors);
         let summary = shared(SUMMARY_NAMES).to_one_line();
         let separator = if summary.as_str().is_empty() { "" } else { ": " };
-        let title = summary.after(&format!("{} {subject}{separator}", input.status_tag()));
+        let mut title = summary.after(&format!("{} {subject}{separator}", input.status_tag()));
+        title.push(TextPiece::inserted(&recovery));
 
         let mut message = Self {
             title: TITLE_LIMIT.cut_marked(&title),
@@ -203,36 +206,15 @@ fn runbook_link(input: &MessageInput<'_>, address: &str) -> Option<NamedLink> {
     NamedLink::new("Runbook", &format!("{base}{address}"))
 }
 
-fn subject_of(alerts: &[&ReportedAlert]) -> String {
-    let names = name_some(alerts, |alert| alert.labels.value(ALERT_NAME));
-    let names = if names.is_empty() { "Alert" } else { &names };
-    match name_some(alerts, place_of).as_str() {
-        "" => one_line(names),
-        places => one_line(&format!("{names} on {places}")),
-    }
-}
-
-/// Returns `a, b and 7 more`.
-fn name_some(alerts: &[&ReportedAlert], read: fn(&ReportedAlert) -> &str) -> String {
-    let names = alerts.iter().map(|alert| read(alert));
-    // The empty name counts as seen, so that an alert without one adds nothing.
-    let mut seen = BTreeSet::from([""]);
-    match names.filter(|name| seen.insert(name)).collect::<Vec<_>>().as_slice() {
-        [first, second, rest @ ..] if 1 < rest.len() => {
-            format!("{first}, {second} and {} more", rest.len())
-        }
-        all => all.join(", "),
-    }
-}
-
 fn facts_of(input: &MessageInput<'_>, alert: &ReportedAlert) -> String {
     let time = |at_ms| GoTime::from_ms(at_ms).in_zone(&input.zone).format("15:04 MST, 2 Jan");
-    let age = |until_ms: i64| rough_duration(until_ms.saturating_sub(alert.starts_ms));
+    let began_ms = fault_start_ms(alert);
+    let age = |until_ms: i64| rough_duration(until_ms.saturating_sub(began_ms));
     if let Some(ends_ms) = alert.ends_ms.filter(|_| input.is_resolved(alert)) {
         return format!("Resolved {}, after {}.", time(ends_ms), age(ends_ms));
     }
 
-    let since = format!("Since {} ({}).", time(alert.starts_ms), age(input.now_ms));
+    let since = format!("Since {} ({}).", time(began_ms), age(input.now_ms));
     let Some(origin) = &alert.origin else { return since };
     match (&origin.unknown_reason, origin.value.parse(), origin.threshold) {
         (Some(reason), ..) => format!("{since} Its state is now unknown: {}", one_line(reason)),
@@ -241,6 +223,14 @@ fn facts_of(input: &MessageInput<'_>, alert: &ReportedAlert) -> String {
             format!("{since} Value {}, threshold {}.", rough_number(value), rough_number(threshold))
         }
         _ => since,
+    }
+}
+
+/// Returns when the condition first held, which is `for` before the alert fired.
+fn fault_start_ms(alert: &ReportedAlert) -> i64 {
+    match &alert.origin {
+        Some(origin) if origin.active_ms > 0 => origin.active_ms.min(alert.starts_ms),
+        _ => alert.starts_ms,
     }
 }
 
@@ -284,10 +274,6 @@ fn shared_annotation(
     authors.mark_shared(alerts, name_of).trim()
 }
 
-fn place_of(alert: &ReportedAlert) -> &str {
-    first_of(&alert.labels, &PLACE_LABELS)
-}
-
 fn description_of(alert: &ReportedAlert) -> &str {
     first_of(&alert.annotations, DESCRIPTION_NAMES)
 }
@@ -304,7 +290,7 @@ fn logs_url_of(alert: &ReportedAlert) -> &str {
     alert.annotations.value(LINK_ANNOTATION)
 }
 
-fn first_of<'a>(labels: &'a LabelSet, names: &[&str]) -> &'a str {
+pub(super) fn first_of<'a>(labels: &'a LabelSet, names: &[&str]) -> &'a str {
     names.iter().map(|name| labels.value(name).trim()).find(|value| !value.is_empty()).unwrap_or("")
 }
 
@@ -317,7 +303,7 @@ fn severity_rank(alert: &ReportedAlert) -> u8 {
     }
 }
 
-fn one_line(text: &str) -> String {
+pub(super) fn one_line(text: &str) -> String {
     let words = text.split(|next: char| next.is_whitespace() || next.is_control());
     TITLE_LIMIT.cut(&words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" "))
 }
@@ -325,7 +311,6 @@ fn one_line(text: &str) -> String {
 const SUMMARY_NAMES: &[&str] = &["summary"];
 const DESCRIPTION_NAMES: &[&str] = &["description", "message"];
 const ACTION_NAMES: &[&str] = &["action"];
-const PLACE_LABELS: [&str; 6] = ["host", "pod", "node", "agent_host", "instance", "broker"];
 /// Of firing and of resolved alerts each. The rest is counted, and is on the page.
 const ENTRIES_MAX: usize = 25;
 const TITLE_LIMIT: TextLimit = TextLimit::Chars(240);

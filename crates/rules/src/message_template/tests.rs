@@ -82,7 +82,7 @@ fn the_default_message_begins_with_the_worst_and_says_shared_things_once() {
     alerts[1].origin.as_mut().unwrap().unknown_reason = Some("no data".to_owned());
     alerts[2].labels.set("severity", "critical");
     expect![[r#"
-        [FIRING:2] DiskFull on db-3, db-2: /var is full
+        [FIRING:2] DiskFull on db-3, db-2: /var is full; resolved: DiskFull on db-1
         db-3: /var is full
         Since 23:00 CET, 14 Nov (12 min). Value 93.12, threshold 90.
         severity=critical
@@ -103,12 +103,54 @@ fn the_default_message_begins_with_the_worst_and_says_shared_things_once() {
         Open: http://s/#/alerts?receiver="#]]
     .assert_eq(&fixture.render("{{ .DefaultTitle }}\n{{ .DefaultText }}"));
     expect![[r#"
-        [FIRING:2] DiskFull on db-3, db-2: /var is full
+        [FIRING:2] DiskFull on db-3, db-2: /var is full; resolved: DiskFull on db-1
         db-3: /var is full
         Since 23:00 CET, 14 Nov (12 min). Value 93.12, threshold 90.
         Delete old logs.
         Acknowledge: http://s/ack"#]]
     .assert_eq(&fixture.render("{{ .DefaultShortText }}"));
+}
+
+#[test]
+fn a_title_names_a_host_and_not_its_targets() {
+    let title = |hosts: &[&str]| MessageFixture::of(hosts).render("{{ .DefaultTitle }}");
+    assert_eq!(
+        title(&["db-1:9188", "db-1:9187", "db-1"]),
+        "[FIRING:3] DiskFull on db-1: /var is full"
+    );
+    assert_eq!(
+        title(&["db-1:9188", "db-2:9187", "db-1"]),
+        "[FIRING:3] DiskFull on db-1, db-2:9187: /var is full"
+    );
+}
+
+#[test]
+fn the_title_of_a_storm_names_what_its_hosts_share() {
+    let mut fixture = MessageFixture::of(&["a", "b", "c", "d", "e"]);
+    let title = |fixture: &MessageFixture| fixture.render("{{ .DefaultTitle }}");
+    assert_eq!(title(&fixture), "[FIRING:5] DiskFull on a, b and 3 more: /var is full");
+
+    for (number, alert) in fixture.notification.alerts.iter_mut().enumerate() {
+        for (name, value) in [("arch", "arm"), ("env", "prod"), ("job", "node"), ("site", "fra")] {
+            alert.labels.set(name, value);
+        }
+        alert.labels.set("rack", &(number % 2).to_string());
+    }
+    assert_eq!(
+        title(&fixture),
+        "[FIRING:5] DiskFull on a, b and 3 more (site=fra, arch=arm): /var is full"
+    );
+}
+
+#[test]
+fn times_count_from_the_start_of_the_fault() {
+    let mut fixture = MessageFixture::of(&["db-1"]);
+    let alert = &mut fixture.notification.alerts[0];
+    alert.origin.as_mut().unwrap().active_ms = alert.starts_ms - 900_000;
+    assert!(fixture.render("{{ .DefaultText }}").contains("Since 22:45 CET, 14 Nov (27 min)."));
+
+    fixture.notification.alerts[0].ends_ms = Some(NOW_MS);
+    assert!(fixture.render("{{ .DefaultText }}").contains("after 27 min."));
 }
 
 #[test]

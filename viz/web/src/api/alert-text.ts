@@ -9,11 +9,14 @@ export interface AlertFacts {
   summary: string;
   /** In Prometheus' notation, such as `9.5e+01`. */
   value?: string | null | undefined;
+  chart_expression?: string | null | undefined;
 }
 
 /** These are shown beside the line. */
 const SHOWN_ELSEWHERE = ["__name__", "alertname", "severity", "instance"];
 const SHARED_LABELS_MAX = 6;
+/** A sum of log lines, as a keyword rule has it. Only LogQL has a filter right after a selector. */
+const LINE_COUNT = /^sum.*count_over_time\(\{.*\} ?[|!].*\]\)\)$/s;
 
 /** The one line that says what is wrong. Rule files differ in what they call it. */
 export function summaryOf({ annotations }: FiringAlert): string {
@@ -21,7 +24,12 @@ export function summaryOf({ annotations }: FiringAlert): string {
 }
 
 export function factsOf(alert: FiringAlert): AlertFacts {
-  return { labels: alert.labels, summary: summaryOf(alert), value: alert.rule?.value };
+  return {
+    labels: alert.labels,
+    summary: summaryOf(alert),
+    value: alert.rule?.value,
+    chart_expression: alert.rule?.chart_expression,
+  };
 }
 
 /** The summary, followed by labels and the value unless it alone tells the alert from the others that are `listed`. */
@@ -52,8 +60,15 @@ export function valueText(value: AlertFacts["value"]): string {
   return String(Math.abs(number) < 1000 ? Number(number.toPrecision(4)) : Math.round(number));
 }
 
-function joined({ summary, value }: AlertFacts, labels: string[]): string {
-  return [summary, labels.filter(Boolean).join(", "), value && `value ${valueText(value)}`].filter(Boolean).join(" · ");
+function joined(alert: AlertFacts, labels: string[]): string {
+  return [alert.summary, labels.filter(Boolean).join(", "), valueWords(alert)].filter(Boolean).join(" · ");
+}
+
+function valueWords({ value, chart_expression: expression }: AlertFacts): string {
+  if (!value) return "";
+  const isLineCount = LINE_COUNT.test(expression ?? "") && expression?.split("count_over_time(").length === 2;
+  if (!isLineCount) return `value ${valueText(value)}`;
+  return `${valueText(value)} matching log ${Number(value) === 1 ? "line" : "lines"}`;
 }
 
 function ownNames(labels: Labels): string[] {
