@@ -36,6 +36,15 @@ impl ThreadTimes {
         self
     }
 
+    /// Returns the time of the threads whose names begin with `prefix`.
+    pub(crate) fn cpu_ns_of(&self, prefix: &str) -> u64 {
+        self.0
+            .values()
+            .filter(|thread| thread.name.starts_with(prefix))
+            .map(|thread| thread.cpu_ns)
+            .sum()
+    }
+
     /// Adds the figures to a result, and returns the cells that [`THREAD_HEADINGS`] name.
     pub(crate) fn report(&self, samples: f64, result: &mut Value) -> [String; 2] {
         let mut pools: BTreeMap<&str, Vec<f64>> = BTreeMap::new();

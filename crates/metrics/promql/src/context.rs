@@ -16,7 +16,7 @@ use crate::syntax::{self, millis};
 use crate::value::{StepGrid, Vector};
 use crate::version::PromQlVersion;
 use crate::windows::LeafTiming;
-use promql_parser::parser::{AtModifier, Expr, Offset, VectorSelector};
+use promql_parser::parser::{AtModifier, BinaryExpr, Expr, Offset, VectorSelector};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::SystemTime;
@@ -43,8 +43,11 @@ pub(crate) struct Evaluation<'a> {
 }
 
 /// A faster way to some vectors of an instant query: see [`crate::standing`], which in turn calls the
-/// evaluator. Both methods return `None` for what they leave to it.
+/// evaluator. Its methods return `None` for what they leave to it.
 pub(crate) trait VectorShortcut: Sync {
+    /// Returns whether the right side of `expr` may be skipped when its left side is empty.
+    fn may_skip_right(&self, expr: &BinaryExpr) -> bool;
+
     fn expression(
         &self,
         evaluation: &Evaluation<'_>,

@@ -370,7 +370,8 @@ impl QueryEngine {
         limits: &QueryLimits,
         deadline: Deadline<'_>,
     ) -> Result<StandingAnswer, QueryError> {
-        let round = StandingRound::new(&self.standing, query.interval_ms);
+        let mut round = StandingRound::new(&self.standing, query.interval_ms);
+        round.is_lazy = query.is_lazy;
         let range = TimeRange { start_ms: at_ms, end_ms: at_ms };
         let output = self.evaluate(range, limits, deadline, |evaluation| {
             // Summaries give Prometheus' functions, not the charts' variants. They are shared by all queries, and

@@ -100,6 +100,14 @@ impl Evaluation<'_> {
             return Err(QueryError::Unsupported("the `fill` modifier".to_owned()));
         }
 
+        if self.shortcut_for(steps).is_some_and(|shortcut| shortcut.may_skip_right(expr)) {
+            let left = self.eval(&expr.lhs, steps)?;
+            if matches!(&left, ExpressionValue::Vector(vector) if vector.is_empty()) {
+                return Ok(left);
+            }
+            return combine(expr.op, modifier, [left, self.eval(&expr.rhs, steps)?], &self.meter);
+        }
+
         // The side that needs more memory goes first, while the value of the other is not held yet.
         let (left, right) = if held_at_once(&expr.lhs) < held_at_once(&expr.rhs) {
             let right = self.eval(&expr.rhs, steps)?;

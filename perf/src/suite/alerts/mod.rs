@@ -1,6 +1,7 @@
 //! Alerting, beside prometheus and alertmanager with the same rules and the same routing.
 
 mod cost;
+mod default_cost;
 mod failover;
 pub(super) mod figures;
 mod fleet;
@@ -9,6 +10,7 @@ mod log_latency;
 pub(super) mod programs;
 mod receiver;
 mod rule_mix;
+mod server_model;
 mod storm;
 
 use super::{BenchPaths, Measurement};
@@ -66,6 +68,16 @@ pub enum AlertScenario {
         #[arg(long, default_value_t = 6, value_parser = up_to(50))]
         clusters: usize,
     },
+    /// The CPU time of the default rules, beside those of version 0.1.2. Run it in the repository's root.
+    #[non_exhaustive]
+    DefaultRules {
+        /// Simulated servers.
+        #[arg(long, default_value_t = 1000, value_parser = up_to(100_000))]
+        hosts: usize,
+        /// Minutes that are measured. An even number holds whole rounds of every group.
+        #[arg(long, default_value_t = 4, value_parser = up_to(1000))]
+        minutes: usize,
+    },
 }
 
 impl AlertScenario {
@@ -82,6 +94,7 @@ impl AlertScenario {
                 cost::CostOptions { rules, hosts, rounds, brokers },
                 with_peers,
             ),
+            Self::DefaultRules { hosts, minutes } => default_cost::measure(bench, hosts, minutes),
             Self::Storm { alerts } => storm::measure(bench, alerts, with_peers),
             Self::Failover { kills, clusters } => {
                 failover::measure(bench, failover::FailoverOptions { kills, clusters }, with_peers)

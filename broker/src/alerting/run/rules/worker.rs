@@ -11,6 +11,7 @@ use std::sync::mpsc::{Receiver, Sender};
 use std::sync::{Arc, Mutex, OnceLock};
 use strobe_promql::{CallerHandle, StandingQuery};
 use strobe_rules::alert::ReportedAlert;
+use strobe_rules::default_rules::DEFAULT_RULES_NAME;
 use strobe_rules::log_rules::KeywordWatch;
 use strobe_rules::rule_file::RuleGroup;
 
@@ -109,9 +110,13 @@ impl RuleWorker {
 }
 
 fn standing_queries(group: &RuleGroup, interval_ms: i64) -> HashMap<String, StandingQuery> {
+    // In a healthy fleet, most guards of the default rules have nothing to guard.
+    let is_lazy = group.file == DEFAULT_RULES_NAME;
+
     // One that cannot be prepared is asked like any other query, and shows its error there.
-    let prepare =
-        |text: &str| Some((text.to_owned(), StandingQuery::parse(text).ok()?.every(interval_ms)));
+    let prepare = |text: &str| {
+        Some((text.to_owned(), StandingQuery::parse(text).ok()?.every(interval_ms).lazy(is_lazy)))
+    };
     group
         .rules
         .iter()

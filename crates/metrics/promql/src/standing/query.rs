@@ -11,6 +11,7 @@ use std::sync::{Mutex, PoisonError};
 pub struct StandingQuery {
     pub(crate) expr: Expr,
     pub(crate) interval_ms: i64,
+    pub(crate) is_lazy: bool,
     /// What the last successful evaluation has used, and what a failed one after it has.
     pinned: Mutex<[PinnedEntries; 2]>,
 }
@@ -21,7 +22,12 @@ impl StandingQuery {
     /// # Errors
     /// The text is not valid PromQL.
     pub fn parse(text: &str) -> Result<Self, QueryError> {
-        Ok(Self { expr: parse(text)?, interval_ms: USUAL_INTERVAL_MS, pinned: Mutex::default() })
+        Ok(Self {
+            expr: parse(text)?,
+            interval_ms: USUAL_INTERVAL_MS,
+            is_lazy: false,
+            pinned: Mutex::default(),
+        })
     }
 
     /// Sets the time between evaluations. Queries of one interval cost least if they are all evaluated at
@@ -29,6 +35,14 @@ impl StandingQuery {
     #[must_use]
     pub fn every(self, interval_ms: i64) -> Self {
         Self { interval_ms, ..self }
+    }
+
+    /// Skips the right side of `and` and `unless` while the left one is empty. The result is the same, but an error
+    /// on that side goes unreported, which it would not in Prometheus.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn lazy(self, is_lazy: bool) -> Self {
+        Self { is_lazy, ..self }
     }
 
     /// Keeps what an evaluation has used, and releases what is no longer needed.

@@ -46,6 +46,8 @@ struct PeerPin {
 pub(crate) struct StandingRound<'a> {
     pub(super) shared: &'a SharedWork,
     pub(super) interval_ms: i64,
+    /// See [`super::StandingQuery::lazy`].
+    pub(crate) is_lazy: bool,
     /// The addresses of the nodes of the syntax tree that the shortcut has failed at.
     pub(super) declined: Mutex<HashSet<usize>>,
     used: Mutex<PinnedEntries>,
@@ -69,7 +71,13 @@ impl SharedWork {
 
 impl<'a> StandingRound<'a> {
     pub(crate) fn new(shared: &'a SharedWork, interval_ms: i64) -> Self {
-        Self { shared, interval_ms, declined: Mutex::default(), used: Mutex::default() }
+        Self {
+            shared,
+            interval_ms,
+            is_lazy: false,
+            declined: Mutex::default(),
+            used: Mutex::default(),
+        }
     }
 
     /// Returns the entries that the next round will look for.

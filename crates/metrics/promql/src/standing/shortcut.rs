@@ -14,7 +14,7 @@ use crate::range_functions::{RangeFunction, RangeOutput};
 use crate::reduce::{LeafReduction, StepReducer};
 use crate::syntax::millis;
 use crate::value::{NAME, StepGrid, Vector, is_absent};
-use promql_parser::parser::token::{T_ATAN2, T_LAND, T_LOR};
+use promql_parser::parser::token::{T_ATAN2, T_LAND, T_LOR, T_LUNLESS};
 use promql_parser::parser::value::ValueType;
 use promql_parser::parser::{AggregateExpr, BinaryExpr, Call, Expr, LabelModifier, VectorSelector};
 
@@ -26,6 +26,10 @@ struct ListedWalk<'a> {
 }
 
 impl VectorShortcut for StandingRound<'_> {
+    fn may_skip_right(&self, expr: &BinaryExpr) -> bool {
+        self.is_lazy && matches!(expr.op.id(), T_LAND | T_LUNLESS)
+    }
+
     fn expression(
         &self,
         evaluation: &Evaluation<'_>,
@@ -162,6 +166,9 @@ impl ListedWalk<'_> {
         }
 
         let Some(left) = self.vector(&expr.lhs)? else { return Ok(None) };
+        if self.round.may_skip_right(expr) && left.values.iter().all(|value| is_absent(*value)) {
+            return Ok(Some(left));
+        }
         let Some(right) = self.vector(&expr.rhs)? else { return Ok(None) };
         let operands = OperandPair { left, right };
 
