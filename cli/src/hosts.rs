@@ -3,6 +3,7 @@
 use crate::ask::{self, BrokerTarget, LocalBroker, call, percent_encode};
 use crate::host_table::{HOSTS_HEAD, host_rows};
 use crate::output::{print, table};
+use crate::rules::set_always_on;
 use clap::Subcommand;
 use serde_json::Value;
 use std::sync::atomic::AtomicBool;
@@ -69,6 +70,16 @@ enum HostsCommand {
         #[arg(long)]
         undo: bool,
     },
+    /// Mark a PC or a laptop as not always on: it raises no alert when it is off.
+    NotAlwaysOn {
+        #[command(flatten)]
+        to: BrokerTarget,
+        /// The host's instance.
+        host: String,
+        /// Expect the host to be always on again.
+        #[arg(long)]
+        undo: bool,
+    },
     /// Run the broker's configured discovery now.
     Find {
         #[command(flatten)]
@@ -126,6 +137,7 @@ pub(crate) fn run(hosts: &HostsArgs) -> Result<String, String> {
         Some(HostsCommand::Retire { to, host, undo: true }) => {
             post(to, "retire", &[("host", host), ("undo", "1")])
         }
+        Some(HostsCommand::NotAlwaysOn { to, host, undo }) => set_always_on(to, host, *undo),
         Some(HostsCommand::Find { to }) => post(to, "find", &[]),
         Some(HostsCommand::Scan { ranges, ports, rate, timeout, yes }) => {
             // A scan runs in this process and needs no broker.

@@ -72,6 +72,24 @@ pub(super) fn reset(args: &DefaultRuleArgs) -> Result<String, String> {
     adjust(args, json!({ "reset": true }))
 }
 
+/// Marks a host as not always on, or takes that back.
+pub(crate) fn set_always_on(
+    to: &BrokerTarget,
+    host: &str,
+    is_always_on: bool,
+) -> Result<String, String> {
+    post(
+        to,
+        "adjust",
+        &json!({ "name": "HostLost", "hosts": [host], "is_always_on": is_always_on }),
+    )?;
+    if is_always_on {
+        return Ok(format!("{host} raises HostLost again when it is down."));
+    }
+    warn_of_unknown_hosts(to, std::iter::once(host))?;
+    Ok(format!("{host} may be off without an alert. While it is on, all other rules apply."))
+}
+
 pub(super) fn parse_threshold(text: &str) -> Result<f64, &'static str> {
     let number = text.trim_end_matches(['%', ' ']).parse().ok();
     number.filter(|number: &f64| number.is_finite()).ok_or("expected a number, such as 80")
@@ -89,10 +107,15 @@ fn adjust(args: &DefaultRuleArgs, mut change: Value) -> Result<String, String> {
 }
 
 fn state_of(rule: &Value) -> String {
-    match items(&rule["except_hosts"]) {
-        _ if rule["is_locked"] == true => "off by the broker's settings".to_owned(),
-        _ if rule["is_enabled"] == false => "off".to_owned(),
+    let names = |hosts: &[Value]| Vec::from_iter(hosts.iter().map(cell)).join(", ");
+    let state = match items(&rule["except_hosts"]) {
+        _ if rule["is_locked"] == true => return "off by the broker's settings".to_owned(),
+        _ if rule["is_enabled"] == false => return "off".to_owned(),
         [] => "on".to_owned(),
-        hosts => format!("on, except for {}", Vec::from_iter(hosts.iter().map(cell)).join(", ")),
+        hosts => format!("on, except for {}", names(hosts)),
+    };
+    match items(&rule["not_always_on"]) {
+        [] => state,
+        hosts => format!("{state}; not always on: {}", names(hosts)),
     }
 }

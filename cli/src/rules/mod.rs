@@ -9,6 +9,8 @@ mod list;
 mod rehearse;
 mod unit_test;
 
+pub(crate) use defaults::set_always_on;
+
 use crate::output::print;
 use std::process::ExitCode;
 

@@ -225,6 +225,11 @@ test("a host is added with the copied command, compared with another, and retire
 
     await agent.kill("SIGTERM");
     await follow(page, "new");
+    await press(page, "Mark as not always on");
+    await sees(page, "new may be off without an alert.");
+    assert.match(await strobe.command("rules", "defaults"), /HostLost +on; not always on: new /);
+    await press(page, "Mark as always on");
+    await sees(page, "new raises an alert when it is down.");
     await press(page, "Retire new");
     await confirm(page, "Retire");
     await page.locator(".host-title .badge", { hasText: "Retired" }).waitFor();

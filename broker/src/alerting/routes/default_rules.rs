@@ -26,6 +26,8 @@ pub(super) struct ListedDefaultRule {
     /// Whether the broker's settings turn it off.
     is_locked: bool,
     except_hosts: BTreeSet<String>,
+    /// The hosts that may be down without an alert. Only `HostLost` has any.
+    not_always_on: BTreeSet<String>,
     threshold: Option<ListedThreshold>,
 }
 
@@ -44,6 +46,8 @@ struct ListedThreshold {
 pub(super) struct DefaultRuleChange {
     name: String,
     is_enabled: Option<bool>,
+    /// For `HostLost`: whether `hosts` are expected to be always on.
+    is_always_on: Option<bool>,
     /// If given, `is_enabled` applies only to these.
     hosts: Option<BTreeSet<String>>,
     threshold: Option<f64>,
@@ -74,6 +78,10 @@ pub(super) fn adjust(
     let documents = &call.services.documents;
     change.check(&describe(guide, &documents.current()))?;
 
+    // A leader of version 0.1.2 would ignore the mark, and page.
+    if change.is_always_on == Some(false) {
+        documents.admit_rule_episodes()?;
+    }
     documents.adjust_rule(name, call.requester.name(), |adjustment| change.apply(adjustment))?;
     Ok(Json(describe(guide, &documents.current())))
 }
@@ -86,7 +94,14 @@ impl DefaultRuleChange {
                 "{name} is turned off by broker.alerts.disabled_rules or default_rules; change it there"
             )));
         }
-        if self.hosts.is_some() && (self.is_enabled.is_none() || self.threshold.is_some()) {
+        if self.is_always_on.is_some() {
+            let is_alone = self.is_enabled.is_none() && self.threshold.is_none();
+            if name != HOST_LOST || self.hosts.is_none() || !is_alone {
+                return Err(ServiceError::invalid(format!(
+                    "`is_always_on` goes only with the rule {HOST_LOST} and `hosts`"
+                )));
+            }
+        } else if self.hosts.is_some() && (self.is_enabled.is_none() || self.threshold.is_some()) {
             return Err(ServiceError::invalid(
                 "`hosts` goes only with `is_enabled`; a threshold applies to all hosts",
             ));
@@ -128,6 +143,15 @@ impl DefaultRuleChange {
             (Some(false), Some(hosts)) => adjustment.except_hosts.extend(hosts.iter().cloned()),
             (None, _) => {}
         }
+        if let Some((is_always_on, hosts)) = self.is_always_on.zip(self.hosts.as_ref()) {
+            adjustment.set_always_on(hosts, is_always_on);
+        }
+
+        if adjustment.not_always_on().len() > NOT_ALWAYS_ON_MAX {
+            return Err(ServiceError::refused(format!(
+                "at most {NOT_ALWAYS_ON_MAX} hosts can be marked as not always on; use a silence with labels"
+            )));
+        }
         if adjustment.except_hosts.len() > HOSTS_MAX {
             return Err(ServiceError::refused(format!(
                 "a rule can be turned off for at most {HOSTS_MAX} hosts; use a silence with labels"
@@ -149,6 +173,7 @@ fn describe(guide: &'static RuleGuide, documents: &AlertDocuments) -> ListedDefa
         severity: &guide.severity,
         is_enabled: !is_locked && !adjustment.is_disabled,
         is_locked,
+        not_always_on: adjustment.not_always_on().clone(),
         except_hosts: adjustment.except_hosts,
         threshold: guide.threshold.as_ref().zip(value).map(|(threshold, value)| ListedThreshold {
             label: &threshold.label,
@@ -161,5 +186,7 @@ fn describe(guide: &'static RuleGuide, documents: &AlertDocuments) -> ListedDefa
     }
 }
 
+const HOST_LOST: &str = "HostLost";
 const HOSTS_MAX: usize = 200;
+const NOT_ALWAYS_ON_MAX: usize = 1000;
 const HOST_BYTES_MAX: usize = 255;

@@ -197,6 +197,7 @@ fn serialize_form<S: Serializer>(rule: &WrittenRule<'_>, serializer: S) -> Resul
     let mut form = rule.definition.form();
     if let Some(keys) = form.as_object_mut().filter(|_| rule.is_limited) {
         keys.remove("except_hosts");
+        keys.remove("not_always_on");
     }
     form.serialize(serializer)
 }

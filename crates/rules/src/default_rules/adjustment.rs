@@ -2,6 +2,7 @@
 
 use super::guide::RuleGuide;
 use super::{RULE_START, default_rule_file, safeguard_rule_file};
+use crate::rule_file::NOT_ALWAYS_ON_KEY;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,6 +17,8 @@ pub struct RuleAdjustment {
     pub is_disabled: bool,
     pub except_hosts: BTreeSet<String>,
     pub threshold: Option<f64>,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    not_always_on: BTreeSet<String>,
 }
 
 impl RuleAdjustments {
@@ -55,6 +58,21 @@ impl RuleAdjustments {
 }
 
 impl RuleAdjustment {
+    /// Returns the hosts that may be down without an alert.
+    #[must_use]
+    pub fn not_always_on(&self) -> &BTreeSet<String> {
+        &self.not_always_on
+    }
+
+    /// Marks or unmarks hosts as not always on.
+    pub fn set_always_on(&mut self, hosts: &BTreeSet<String>, is_always_on: bool) {
+        if is_always_on {
+            self.not_always_on.retain(|host| !hosts.contains(host));
+        } else {
+            self.not_always_on.extend(hosts.iter().cloned());
+        }
+    }
+
     fn apply(&self, guide: &RuleGuide, body: &str) -> String {
         let mut body = body.to_owned();
         if let Some((value, threshold)) = self.threshold.zip(guide.threshold.as_ref()) {
@@ -66,12 +84,14 @@ impl RuleAdjustment {
                 body = body.replace(&format!("\0{index}\0"), &place.with(value));
             }
         }
-        match self.except_hosts.is_empty() {
-            true => body,
-            false => {
-                format!("        except_hosts: {}\n{body}", serde_json::json!(self.except_hosts))
+        for (key, hosts) in
+            [(NOT_ALWAYS_ON_KEY, &self.not_always_on), ("except_hosts", &self.except_hosts)]
+        {
+            if !hosts.is_empty() {
+                body.insert_str(0, &format!("        {key}: {}\n", serde_json::json!(hosts)));
             }
         }
+        body
     }
 }
 
@@ -107,6 +127,7 @@ mod tests {
             is_disabled: false,
             except_hosts: ["web \"1\"".to_owned()].into(),
             threshold: guide.threshold.as_ref().map(|threshold| threshold.max - 0.001),
+            not_always_on: ["laptop".to_owned()].into(),
         };
         let all = RuleAdjustments(
             RuleGuide::all().iter().map(|guide| (guide.name.clone(), change(guide))).collect(),

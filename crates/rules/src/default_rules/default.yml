@@ -21,7 +21,7 @@ groups:
       lost_kubelet: up{job="kubelet", metrics_path=~"/metrics|", namespace=~"kube-system|"} == 0
     rules:
       - alert: HostLost
-        # A reboot is over before this fires.
+        # A quick reboot is over before this fires, and an agent announces a slow one.
         # In Kubernetes, one failure takes down several targets. No alert begins for those of a node whose agent is
         # lost, or for cAdvisor while its kubelet is down. KubeletUnverified and PodsNotWatched report the other targets
         # that are left out.
@@ -33,6 +33,7 @@ groups:
         ends_when: up != 0
         defers_to: {alert: PodCrashLooping, where: ['pod!=""'], equal: [cluster, namespace, pod]}
         for: 2m
+        reboot_grace: 15m
         labels: {severity: critical}
         annotations:
           summary: >-
@@ -99,9 +100,20 @@ groups:
       local: fstype=~"ext[234]|xfs|btrfs|zfs|f2fs"
       size: node_filesystem_size_bytes{$local}
       available: node_filesystem_avail_bytes{$local}
+      # The writable datasets of a ZFS pool share its space, unless a quota leaves one of them less. The first stands
+      # for all.
+      pool_label: '"pool", "$1", "device", "([^/]+).*"'
+      zfs_available: label_replace(node_filesystem_avail_bytes{fstype="zfs"} and node_filesystem_readonly{fstype="zfs"} == 0, $pool_label)
+      pooled: $zfs_available >= on (instance, pool) group_left () 0.9 * max by (instance, pool) ($zfs_available)
+      dataset_used: label_replace(node_filesystem_size_bytes{fstype="zfs"} - node_filesystem_avail_bytes{fstype="zfs"}, $pool_label)
+      pool_used: sum by (instance, pool) (max by (instance, pool, device) ($dataset_used))
+      further_dataset: $pooled unless on (instance, device) topk by (instance, pool) (1, 0 * $pooled)
       # As in df, blocks that are reserved for root are neither used nor available. Some senders drop the free bytes
       # that tell of them.
-      free_space: $available / ($size - node_filesystem_free_bytes{$local} + $available or $size)
+      free_space: |-
+        max without (pool) ($pooled / ($pooled + on (instance, pool) group_left () $pool_used))
+        or $available / ($size - node_filesystem_free_bytes{$local} + $available or $size)
+      earlier_space: $free_space * $available offset 30m / $available
       free_inodes: node_filesystem_files_free{$local} / node_filesystem_files{$local}
       read_only: node_filesystem_readonly{$local}
       mount_error: node_filesystem_device_error{fstype!~"tmpfs|ramfs"}
@@ -111,20 +123,21 @@ groups:
       file_handles_used: node_filefd_allocated / node_filefd_maximum
     rules:
       - alert: DiskFullSoon
-        # Losing a fifth of the free space in an hour leaves four more hours. It must still be shrinking, which a
-        # finished backup is not. `topk` keeps one of the bind mounts of a device.
+        # Losing a fifth of the free space in an hour leaves four more hours. It must still be shrinking that fast, which
+        # a finished backup is not, or go on shrinking in bursts. `topk` keeps one of the bind mounts of a device.
         expr: |-
-          $free_space < 0.1 and 5 * $available < 4 * $available offset 1h and $available < $available offset 10m
-          and topk by (instance, device) (1, 0 * $size)
-        # It has room again, or has kept what little it has for an hour.
+          $free_space < 0.1 and 5 * $available < 4 * $available offset 1h
+          and (241 * $available < 240 * $available offset 2m or $earlier_space < 0.1 and 9 * $available < 8 * $available offset 30m)
+          and topk by (instance, device) (1, 0 * $size) unless on (instance, device) $further_dataset
+        # It has room again, or has kept what little it has for an hour. One that was pruned and fills again has neither.
         ends_when: |-
-          $free_space >= 0.1
-          or $free_space > 0.02 and $available > 0.95 * $available offset 1h and $available > 0.99 * $available offset 10m
+          ($free_space >= 0.1 or $free_space > 0.02 and $available > 0.95 * $available offset 1h)
+          unless $available < 0.97 * $available offset 20m
         for: 15m
-        keep_firing_for: 30m
+        keep_firing_for: 45m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.mountpoint }} on {{ $labels.instance }} will be full within 4 hours'
+          summary: '{{ $labels.mountpoint }}{{ if eq $labels.fstype "zfs" }} (ZFS pool {{ reReplaceAll "/.*" "" $labels.device }}){{ end }} on {{ $labels.instance }} will be full within 4 hours'
           description: '{{ $value | humanizePercentage }} is free. Find what is writing, and free or add space.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=DiskFullSoon'
 
@@ -132,21 +145,24 @@ groups:
         # One per cent of a large archive is still plenty of room. That exception ends when the threshold is raised.
         # In a copy, change the threshold wherever it stands after `$free_space` or before `<= bool`.
         expr: |-
-          ($free_space < 0.01 and $available * (0.01 <= bool 1 / 100) < 5e9 or $free_inodes < 0.01)
-          and topk by (instance, device) (1, $read_only == 0)
+          (
+            $free_space < 0.01 and $available * (0.01 <= bool 1 / 100) < 5e9
+            or ignoring (lacks) label_replace($free_inodes < 0.01, "lacks", "inodes", "", "")
+          )
+          and ignoring (lacks) topk by (instance, device) (1, $read_only == 0) unless on (instance, device) $further_dataset
         ends_when: ($free_space >= 0.01 + 1 / 100 or $available * (0.01 <= bool 1 / 100) >= 10e9) unless $free_inodes < 0.02
         for: 3m
         keep_firing_for: 15m
-        labels: {severity: critical}
+        labels: {severity: critical, lacks: ''}
         annotations:
-          summary: '{{ $labels.mountpoint }} on {{ $labels.instance }} is {{ if ge $value 0.01 }}low on space{{ else }}out of space or inodes{{ end }}'
-          description: '{{ $value | humanizePercentage }} is left. Free or add space now.'
+          summary: '{{ $labels.mountpoint }}{{ if eq $labels.fstype "zfs" }} (ZFS pool {{ reReplaceAll "/.*" "" $labels.device }}){{ end }} on {{ $labels.instance }} is {{ if ge $value 0.01 }}low on{{ else }}out of{{ end }} {{ or $labels.lacks "space" }}'
+          description: '{{ $value | humanizePercentage }} is left. {{ if $labels.lacks }}Delete small files now; `du --inodes` finds them.{{ else }}Free or add space now.{{ end }}'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=DiskFull'
 
       - alert: FilesystemReadOnly
-        # A change counts, so mounts that are read-only by design stay quiet, also if an update has opened them for a
-        # moment. A host that was off is compared with earlier times, and a new one with its last minutes. An agent knows
-        # from fstab what was meant, and a mount that has had this alert is not read-only by design.
+        # An agent knows what was meant. Otherwise a change counts, so mounts that are read-only by design stay quiet, also
+        # if an update has opened them for a moment. A host that was off is compared with earlier times, and a new one
+        # with its last minutes. A mount that has had this alert is not read-only by design.
         expr: |-
           topk by (instance, device) (1,
             $read_only == 1 and on (instance, device, mountpoint) (
@@ -158,6 +174,7 @@ groups:
               or strobe_filesystem_readonly_unexpected
               or last_over_time(ALERTS{alertname="FilesystemReadOnly", alertstate="firing"}[3h])
             )
+            unless strobe_filesystem_readonly_intended
           )
         ends_when: $read_only == 0
         for: 2m
@@ -166,6 +183,16 @@ groups:
           summary: '{{ $labels.mountpoint }} on {{ $labels.instance }} has become read-only'
           description: 'The kernel does this after an error. Check dmesg before remounting it.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=FilesystemReadOnly'
+
+      - alert: FilesystemNotMounted
+        # The agent leaves out the entries with noauto or nofail, and automounts.
+        expr: strobe_fstab_mounted == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.mountpoint }} on {{ $labels.instance }} is in /etc/fstab, but is not mounted'
+          description: 'Its files are missing, and new ones land on the disk below it. Try `mount {{ $labels.mountpoint }}`.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=FilesystemNotMounted'
 
       - alert: MountUnresponsive
         # A mount that the agent may not read has this error from the start. A healthy one has it for a moment when
@@ -268,26 +295,86 @@ groups:
       cables: device=~"(en|eth|em|ib).*"
       md_inactive_disks: node_md_disks_required - ignoring (state) node_md_disks{state="active"}
       failed_md: strobe_md_broken == 1 or strobe_md_inactive == 1
+      md_active: node_md_disks{state="active"}
+      # A NAS creates its system mirror with more slots than it has disks. No other level runs with under half of them.
+      empty_md_slots: |-
+        $md_inactive_disks > 1
+        and (node_md_disks_required > 3 and strobe_md_mirror == 1 or node_md_disks_required > 4 > ignoring (state) 2 * $md_active)
+      lost_md_member: |-
+        node_md_disks{state="failed"} > 0
+        or $md_active < $md_active offset 10m or $md_active < $md_active offset 2h
+        or $md_active < $md_active offset 1d or $md_active < $md_active offset 7d
+      # Some kernels show an idle NVMe drive as busy, even with requests in flight. A hang also has tasks that wait,
+      # requests that take long, or more of them than before.
+      nvme: device=~"nvme.*"
+      nvme_requests: node_disk_io_now{$nvme}
+      waiting_nvme: |-
+        $nvme_requests > 0 and on (instance, device) (
+          $nvme_requests and on (instance) min_over_time(node_procs_blocked[2m] offset 1m) > 0
+          or rate(node_disk_read_time_seconds_total{$nvme}[2m] offset 1m) + rate(node_disk_write_time_seconds_total{$nvme}[2m] offset 1m) > 0.5
+          or $nvme_requests > min_over_time($nvme_requests[3m] offset 10m)
+          or ALERTS{alertname="DiskFailing", alertstate="firing"}
+        )
+      # An NVMe drive fails its verdict while it is hot (warning 2), and from the end of its rated endurance (warning 4).
+      only_worn: |-
+        (smartctl_device_critical_warning == 4 or smartctl_device_critical_warning == 6 and on (instance, job) strobe_hardware_up)
+        and smartctl_device_percentage_used >= 100 and smartctl_device_media_errors == 0
+        and smartctl_device_available_spare > smartctl_device_available_spare_threshold
+      hot_nvme: |-
+        (smartctl_device_critical_warning == 2 or smartctl_device_critical_warning == 6 and $only_worn)
+        and on (instance, job) strobe_hardware_up
       attribute_labels: attribute_id, attribute_name, attribute_value_type, attribute_flags_short, attribute_flags_long
       pending_sectors: smartctl_device_attribute{attribute_id="197", attribute_value_type="raw"}
-      error_counters: '{__name__=~"smartctl_(device_attribute|device_media_errors|scsi_grown_defect_list|(read|write)_total_uncorrected_errors)", attribute_id=~"5|187|198|", attribute_value_type=~"raw|"}'
-      drive_errors: sum without ($attribute_labels) ($error_counters)
+      # On some SSDs, attribute 197 is a copy of 5, and so never falls.
+      retired_blocks: |-
+        $pending_sectors == ignoring (attribute_id, attribute_name)
+        smartctl_device_attribute{attribute_id="5", attribute_value_type="raw", attribute_flags_short="-O--CK"}
+      # With these flags or names, an attribute is a rate or counts reads. Others have more in their upper 16 bits.
+      no_rates: attribute_flags_short!="POSR--", attribute_name!~"Uncorrectable_Sector_Ct|Host_Reads_GiB|Read_Sectors_Tot_Ct"
+      error_counters: '{__name__=~"smartctl_(device_attribute|device_media_errors|scsi_grown_defect_list|(read|write)_total_uncorrected_errors)", attribute_id=~"5|187|198|", attribute_value_type=~"raw|", $no_rates}'
+      drive_errors: sum without ($attribute_labels) ($error_counters) % 2 ^ 32
       young_error_alert: time() - ALERTS_FOR_STATE{alertname="DiskErrors"} < 86400
+      # A reading is compared with its limit, because alarm flags latch: coretemp's stays set until the next boot.
+      # Unset limits read 0, 127, 255 or 65261.85 °C, and open inputs 127 °C. On Super I/O chips both can be anything.
+      hot_chip: |-
+        max without (sensor) (
+          (
+            node_hwmon_temp_celsius >= (node_hwmon_temp_crit_celsius > 50)
+            or node_hwmon_temp_celsius >= (node_hwmon_temp_max_celsius > 50) - 5 and node_hwmon_temp_alarm == 1
+          ) < 126
+          unless on (instance, chip) node_hwmon_chip_names{chip_name=~"nct6.*|it8.*|w83.*|f71.*|f8.*|sch5.*|dme1737|pc87.*|smsc47.*"}
+        )
+      cpu_chip: node_hwmon_chip_names{chip_name=~"coretemp|k10temp|zenpower|cpu_thermal|x86_pkg_temp"}
+      duty_cycle: label_replace(node_hwmon_pwm, "sensor", "fan$1", "sensor", "pwm(.*)")
+      stopped_before: |-
+        node_hwmon_fan_rpm offset 30m == 0 or node_hwmon_fan_rpm offset 3h == 0 or node_hwmon_fan_rpm offset 12h == 0
+        or node_hwmon_fan_rpm offset 20h == 0 or node_hwmon_fan_rpm offset 1d == 0
       # A BMC's state is 0 for nominal, 1 for a warning, 2 for critical, and NaN without a reading.
       fan_state: ipmi_fan_speed_state or ipmi_sensor_state{type="Fan"}
       supply_state: ipmi_sensor_state{type=~"Power Supply|Power Unit"}
       supply_present: strobe_ipmi_present{type="Power Supply"}
+      # The sensors of presence and of redundancy are critical for an empty bay or socket.
+      fault_sensors: name!~"(?i).*(pres|prs|redund|mirror|spare).*"
+      part_types: type=~"Drive Slot|Memory|Processor"
       # The arguments with which label_replace takes the 2 out of "PS2 Status".
       sensor_number: '"number", "$1", "name", "[^0-9]*([0-9]+).*"'
       # Nobody restarts scopes, the units of systemd-run and of Podman's health checks, or those of one connection, such
       # as sshd@3-10.0.0.1:22-10.0.0.2:5100.service.
       lasting_units: 'name!~".*[.]scope|run-(r[0-9a-f]+|u?[0-9]+|p[0-9]+-i[0-9]+)[.]service|[0-9a-f]{64}.*|.+@[0-9]+-([0-9_-]+-[0-9]+|.+:[0-9]+-.+:[0-9]+)[.]service"'
+      # These fail whenever a network or a mirror is slow, and nothing depends on their next run.
+      needed_units: 'name!~"(fwupd-refresh|.*wait-online(@.*)?|motd-news|apt-news|esm-cache|dnf5?-makecache|update-notifier-(download|motd))[.]service"'
     rules:
       - alert: SwapStorm
-        # Pages that only go out are housekeeping, and swap that nobody waits for (zram) does no harm.
+        # Pages that only go out are housekeeping, and swap that nobody waits for (zram) does no harm. Where the kernel
+        # does not report waits, zram shows in that the pages come from no disk.
         expr: |-
           rate(node_vmstat_pswpin[2m] offset 1m) > 250 and rate(node_vmstat_pswpout[2m] offset 1m) > 250
           unless rate(node_pressure_memory_waiting_seconds_total[2m] offset 1m) < 0.1
+          unless (
+            2048 * rate(node_vmstat_pswpin[2m] offset 1m)
+              > on (instance) group_left () sum by (instance) (rate(node_disk_read_bytes_total{device!~"z?ram.*"}[2m] offset 1m))
+            unless node_pressure_memory_waiting_seconds_total
+          )
         for: 10m
         keep_firing_for: 30m
         labels: {severity: warning}
@@ -299,16 +386,17 @@ groups:
       - alert: RaidDegraded
         # A scrub leaves all disks active. md counts a disk that is gone as active until a request to it fails.
         expr: |-
-          $md_inactive_disks > 0
+          $md_inactive_disks > 0 unless ($empty_md_slots unless ignoring (state) $lost_md_member)
           or max without (state) (node_zfs_zpool_state{state="degraded"}) > 0
           or strobe_btrfs_devices_missing > 0
           or (strobe_md_disks_missing > 0 unless $failed_md)
-        # An array that goes on to fail has not recovered.
+        # An array that goes on to fail has not recovered. One with empty slots has when it has gained a disk.
         ends_when: |-
           (
             $failed_md or strobe_md_disks_missing or $md_inactive_disks or strobe_btrfs_devices_missing
             or max without (state) (node_zfs_zpool_state{state!="online"})
           ) <= 0
+          or $empty_md_slots and ignoring (state) ($md_active > $md_active offset 10m or $md_active > $md_active offset 2h)
         for: 2m
         # An array that is gone, as after a reboot at which it did not start, has not been repaired.
         keep_unknown_for: 1d
@@ -332,7 +420,7 @@ groups:
       - alert: DiskFailing
         # A disk that is merely busy completes requests; fstrim completes only discards.
         # From SMART come a failed verdict, a drive that has stopped answering, and a failed drive that has vanished
-        # within a day. An NVMe drive also fails its verdict while it is hot, which for strobe-hardware is Overheating.
+        # within a day. Heat and wear alone are Overheating and DiskWornOut.
         # The sources name a drive differently (nvme0, nvme0n1, /dev/nvme0), and the first to fire keeps the alert.
         expr: |-
           (
@@ -340,11 +428,13 @@ groups:
             and rate(node_disk_reads_completed_total{$disks}[2m] offset 1m)
               + rate(node_disk_writes_completed_total{$disks}[2m] offset 1m) < 1
             unless rate(node_disk_discards_completed_total{$disks}[2m] offset 1m) > 0
+            unless ($nvme_requests unless $waiting_nvme)
           )
           or node_nvme_info{state="dead"}
           or (
             (
-              (smartctl_device_smart_status == 0 unless (smartctl_device_critical_warning == 2 and on (instance, job) strobe_hardware_up))
+              (smartctl_device_smart_status == 0 unless $hot_nvme unless $only_worn)
+              or smartctl_device_available_spare < smartctl_device_available_spare_threshold
               or max without (state, serial_number) (strobe_drive_state{state="hanging"})
               or max without (state, serial_number) (strobe_drive_state{state="error"})
                 and on (instance, device) (smartctl_device_smart_status or ALERTS{alertname="DiskFailing", alertstate="firing"})
@@ -385,13 +475,14 @@ groups:
         expr: |-
           max without ($attribute_labels) (
             $pending_sectors > 0 unless ($pending_sectors == 1 and on (instance, device) smartctl_device{model_name=~".*MX500.*"})
+            unless on (instance, device) $retired_blocks
           )
           or (
-            $drive_errors > sum without ($attribute_labels) ($error_counters offset 4m)
+            $drive_errors > sum without ($attribute_labels) ($error_counters offset 4m) % 2 ^ 32
             unless on (instance, device) (smartctl_device unless smartctl_device offset 4m)
           )
           or (
-            $drive_errors > sum without ($attribute_labels) ($error_counters offset 1d)
+            $drive_errors > sum without ($attribute_labels) ($error_counters offset 1d) % 2 ^ 32
             unless on (instance, device) (smartctl_device unless smartctl_device offset 1d)
           )
           or $drive_errors > 0 and ignoring (alertname, severity) $young_error_alert
@@ -453,21 +544,12 @@ groups:
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=MemoryErrors'
 
       - alert: Overheating
-        # A reading is compared with its limit, because alarm flags latch: coretemp's stays set until the next boot.
-        # Unset limits read 0, 127, 255 or 65261.85 °C, and open inputs 127 °C. On Super I/O chips both can be anything.
+        # A CPU is made to run at its limit under load, and slows down to stay there.
         # A BMC also calls a cold sensor critical, but a margin to a limit is near 0 when its part is hot.
-        # `x != x` is true for NaN: a sensor without a reading holds its alert.
         expr: |-
-          max without (sensor) (
-            (
-              node_hwmon_temp_celsius >= (node_hwmon_temp_crit_celsius > 50)
-              or node_hwmon_temp_celsius >= (node_hwmon_temp_max_celsius > 50) - 5 and node_hwmon_temp_alarm == 1
-            ) < 126
-            unless on (instance, chip) node_hwmon_chip_names{chip_name=~"nct6.*|it8.*|w83.*|f71.*|f8.*|sch5.*|dme1737|pc87.*|smsc47.*"}
-          )
+          $hot_chip unless on (instance, chip) ($cpu_chip unless on (instance) node_load1 < 0.5)
           or max without (device) (label_replace(
-            smartctl_device_critical_warning == 2 and on (instance, job) strobe_hardware_up
-              unless on (instance, device) smartctl_device_temperature{temperature_type="current"} < 20,
+            $hot_nvme unless on (instance, device) smartctl_device_temperature{temperature_type="current"} < 20,
             "chip", "nvme_$1", "device", "(.*)"
           ))
           or max without (temperature_type) (smartctl_device_temperature{temperature_type="current"})
@@ -475,8 +557,11 @@ groups:
           or ipmi_temperature_state == 2
             and (ipmi_temperature_celsius >= 20 or ipmi_temperature_state{name=~"(?i).*(margin|mr?gn|dts).*"})
           or ipmi_sensor_state{type="Temperature"} == 2
-          or (ipmi_temperature_state or ipmi_sensor_state{type="Temperature"}) != 0 != 1
-            and ignoring ($alert_labels) last_over_time(ALERTS{alertname="Overheating", alertstate="firing"}[1h])
+        ends_when: |-
+          max without (sensor) (node_hwmon_temp_celsius) unless $hot_chip
+          or max without (device) (label_replace(smartctl_device_critical_warning, "chip", "nvme_$1", "device", "(.*)"))
+          or max without (temperature_type) (smartctl_device_temperature{temperature_type="current"})
+          or (ipmi_temperature_state or ipmi_sensor_state{type="Temperature"}) <= 1
         for: 4m
         keep_firing_for: 10m
         keep_unknown_for: 1d
@@ -486,12 +571,25 @@ groups:
           description: 'Check the fans, the airflow and the room temperature. Reduce the load until it has cooled.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=Overheating'
 
+      - alert: CpuTooHot
+        expr: $hot_chip and on (instance, chip) $cpu_chip
+        ends_when: max without (sensor) (node_hwmon_temp_celsius)
+        defers_to: {alert: Overheating, where: {alertstate: firing}, equal: [instance, chip]}
+        for: 2h
+        keep_firing_for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The CPU of {{ $labels.instance }} has been at its temperature limit for hours'
+          description: 'It slows down to protect itself. Check the fans, the heat sink and the airflow.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=CpuTooHot'
+
       - alert: FanFailed
         # The BMC's verdict on a fan counts at once. No reading (NaN), an absent fan, lost redundancy and 0 rpm in hwmon
         # are normal for an empty slot, so they count only after 3 good minutes.
         # `!= 0 != 1` leaves critical and NaN. A new alert yields to a better one: that of a redundancy sensor to any,
         # and that of a status sensor or a second rotor (Fan1B) to the speed sensor with its number.
         # GPUs, laptops and power supplies stop their fans on purpose, as does a duty cycle under 30 % (77 of 255).
+        # So does a fan that has stood still before, unless it is driven at over 50 %.
         expr: |-
           (
             (
@@ -524,7 +622,7 @@ groups:
               or min_over_time(node_hwmon_fan_rpm[3m] offset 1d) > 0
               or ALERTS{alertname="FanFailed"}
             )
-            unless on (instance, chip, sensor) label_replace(node_hwmon_pwm < 77, "sensor", "fan$1", "sensor", "pwm(.*)")
+            unless on (instance, chip, sensor) ($duty_cycle < 77 or $stopped_before unless $duty_cycle >= 128)
             unless on (instance, chip) node_hwmon_chip_names{chip_name=~"amdgpu|radeon|nouveau|i915|xe|thinkpad|dell_.*|applesmc|macsmc.*|asus|asusec|hp|cros_ec|acpi_fan|surface_fan|steamdeck.*|system76.*|pwmfan|gpio_fan|corsairpsu"}
           )
         ends_when: $fan_state <= 1 or node_hwmon_fan_rpm > 0
@@ -575,6 +673,30 @@ groups:
           summary: 'Power sensor {{ $labels.name }} (ID {{ $labels.id }}) on {{ $labels.instance }} reports a failed, unplugged or missing power supply'
           description: 'Check its cord and its feed, then reseat or replace it.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=PowerSupplyFailed'
+
+      - alert: ServerPartFailed
+        # Behind a RAID controller, only the BMC tells of a failed drive.
+        expr: ipmi_sensor_state{$part_types, $fault_sensors} == 2 unless strobe_ipmi_present{$part_types} == 0
+        # A part that was pulled has not been replaced.
+        ends_when: ipmi_sensor_state{$part_types} <= 1 unless strobe_ipmi_present{$part_types} == 0
+        for: 4m
+        keep_unknown_for: 1d
+        labels: {severity: critical}
+        annotations:
+          summary: 'The BMC of {{ $labels.instance }} reports a failed {{ if eq $labels.type "Memory" }}memory module{{ else if eq $labels.type "Processor" }}processor{{ else }}drive{{ end }}: {{ $labels.name }} (ID {{ $labels.id }})'
+          description: 'See `ipmitool sel elist` for the cause{{ if eq $labels.type "Drive Slot" }}, check the RAID controller and your backups,{{ end }} and replace the part.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=ServerPartFailed'
+
+      - alert: BatteryFailed
+        expr: ipmi_sensor_state{type="Battery", $fault_sensors} == 2
+        ends_when: ipmi_sensor_state{type="Battery"} <= 1
+        for: 4m
+        keep_unknown_for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: 'The BMC of {{ $labels.instance }} reports a failed battery: {{ $labels.name }}'
+          description: 'Replace it. Until then a RAID controller writes slowly, or the board loses its settings without power.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=BatteryFailed'
 
       - alert: Undervoltage
         # The flag of a Raspberry Pi lasts 2 s and is read every 15 s, so one sample stands for many dips. Set, it is
@@ -655,8 +777,8 @@ groups:
       - alert: SystemdUnitFailed
         # The agent's series exists only while its unit is failed.
         expr: |-
-          strobe_systemd_unit_failed{$lasting_units} == 1
-          or on (instance, name) max without (state, type) (node_systemd_unit_state{state="failed", $lasting_units}) == 1
+          strobe_systemd_unit_failed{$lasting_units, $needed_units} == 1
+          or on (instance, name) max without (state, type) (node_systemd_unit_state{state="failed", $lasting_units, $needed_units}) == 1
         for: 2m
         keep_firing_for: 4m
         keep_unknown_for: 0s
@@ -775,14 +897,14 @@ groups:
 
       - alert: ContainerThrottled
         # The kernel counts only the periods in which a container runs, up to 10 a second by default. The 2 keeps
-        # the short bursts of an idle one from counting. A pod's own cgroup has no name.
+        # the short bursts of an idle one from counting. A pod's own cgroup has no name. A nightly job is over before this fires.
         expr: |-
           max by (instance, namespace, pod, container, name) (label_replace(
             (rate(container_cpu_cfs_throttled_periods_total{name!=""}[3m] offset 1m) > 2)
               / rate(container_cpu_cfs_periods_total{name!=""}[3m] offset 1m),
             "name", "", "pod", ".+"
           )) > 0.5
-        for: 1h
+        for: 6h
         keep_firing_for: 30m
         labels: {severity: warning}
         annotations:

@@ -4,7 +4,7 @@
 # A rule on a single state or log line has no chart, which would be a flat line.
 
 HostLost:
-  meaning: 'A host or a scrape target has been down or unreachable for 2 minutes.'
+  meaning: 'A host or a scrape target has been down or unreachable for 2 minutes, or for 15 after a clean shutdown.'
   chart:
     title: Reachable
     unit: state
@@ -83,6 +83,15 @@ FilesystemReadOnly:
     topic: filesystem
     by: [instance, agent_host, mountpoint]
     expr: '1 - node_filesystem_readonly'
+
+FilesystemNotMounted:
+  meaning: 'A file system that /etc/fstab requires has not been mounted for 5 minutes.'
+  chart:
+    title: Mounted
+    unit: state
+    topic: filesystem
+    by: [instance, mountpoint]
+    expr: 'strobe_fstab_mounted'
 
 MountUnresponsive:
   meaning: 'A mount that worked has been hanging or failing for 5 minutes.'
@@ -303,6 +312,15 @@ Overheating:
     by: [instance, agent_host, chip, device, id]
     expr: 'node_hwmon_temp_celsius < 126 or smartctl_device_temperature{temperature_type="current"} or ipmi_temperature_celsius'
 
+CpuTooHot:
+  meaning: 'A CPU has been at its temperature limit for 2 hours.'
+  chart:
+    title: Temperature
+    unit: celsius
+    topic: sensors
+    by: [instance, agent_host, chip]
+    expr: 'node_hwmon_temp_celsius < 126'
+
 FanFailed:
   meaning: 'A fan has stopped, or the BMC reports it as failed or missing.'
   chart:
@@ -320,6 +338,24 @@ PowerSupplyFailed:
     topic: sensors
     by: [instance, agent_host, id]
     expr: 'strobe_ipmi_present{type="Power Supply"} == 0 or ipmi_sensor_state{type=~"Power Supply|Power Unit"} < bool 2'
+
+ServerPartFailed:
+  meaning: 'The BMC reports a failed drive, memory module or processor.'
+  chart:
+    title: Part works
+    unit: state
+    topic: sensors
+    by: [instance, agent_host, id]
+    expr: 'ipmi_sensor_state < bool 2'
+
+BatteryFailed:
+  meaning: 'The BMC reports a failed battery of the board or of a RAID controller.'
+  chart:
+    title: Battery works
+    unit: state
+    topic: sensors
+    by: [instance, agent_host, id]
+    expr: 'ipmi_sensor_state < bool 2'
 
 Undervoltage:
   meaning: 'The supply voltage of a Raspberry Pi has dropped too low in the last 6 hours.'
@@ -432,7 +468,7 @@ ContainerRestarting:
     places: [{text: ') >= {}'}]
 
 ContainerThrottled:
-  meaning: 'A container has reached its CPU limit in over {threshold} % of its scheduling periods for an hour.'
+  meaning: 'A container has reached its CPU limit in over {threshold} % of its scheduling periods for 6 hours.'
   chart:
     title: Periods at the CPU limit
     unit: percent

@@ -5,6 +5,7 @@ use super::episode::{
     AlertDeferral, DEFERRAL_KEY, END_KEY, EPISODE_KEYS, EndCondition, SHARE_KEY,
     needs_episode_support, read_share,
 };
+use super::expected_absence::{ExpectedAbsence, GRACE_KEY, HOST_LABELS, NOT_ALWAYS_ON_KEY};
 use super::holding::AlertHolding;
 use super::shared_definitions::SharedDefinitions;
 use crate::labels::LabelSet;
@@ -54,6 +55,7 @@ pub struct RuleDefinition {
     pub(crate) for_share: f64,
     pub(crate) deferrals: Vec<AlertDeferral>,
     pub(crate) end: Option<Box<EndCondition>>,
+    pub(crate) expected_absence: Option<Box<ExpectedAbsence>>,
     except_hosts: BTreeSet<String>,
     pub(crate) lines: Option<Box<LineSubject>>,
     pub(crate) keyword: Option<Box<KeywordQuery>>,
@@ -151,6 +153,11 @@ impl RuleDefinition {
             && hosts.any(|host| !host.is_empty() && self.except_hosts.contains(host))
     }
 
+    /// Returns whether the host of a series is listed in `not_always_on`.
+    pub(crate) fn is_not_always_on(&self, series: &SeriesLabels) -> bool {
+        self.expected_absence.as_ref().is_some_and(|hosts| hosts.is_not_always_on(series))
+    }
+
     /// Returns the facts of the condition, and of `ends_when`.
     pub(crate) fn all_facts(&self) -> impl Iterator<Item = &ExpressionFacts> {
         std::iter::once(&self.facts).chain(self.end.as_ref().map(|end| &end.facts))
@@ -166,7 +173,10 @@ impl RuleDefinition {
     pub(crate) fn promql_queries(&self) -> impl Iterator<Item = &str> {
         let own = (!self.is_logql()).then(|| self.query());
         let end = self.end.as_ref().map(|end| end.query.as_str());
-        own.into_iter().chain(end).chain(self.deferrals.iter().map(|other| other.query.as_str()))
+        let reboots =
+            self.expected_absence.as_ref().and_then(|hosts| hosts.reboot_query.as_deref());
+        let deferrals = self.deferrals.iter().map(|other| other.query.as_str());
+        own.into_iter().chain(end).chain(reboots).chain(deferrals)
     }
 
     /// Returns the labels that the rule sets to nothing. They may change while an alert stays the same.
@@ -234,6 +244,7 @@ impl RuleDefinition {
             for_share: 1.0,
             deferrals: Vec::new(),
             end: None,
+            expected_absence: None,
             except_hosts: node
                 .optional(EXCEPT_KEY, YamlNode::texts)?
                 .into_iter()
@@ -274,6 +285,7 @@ impl RuleDefinition {
         self.keep_firing_for_ms = hold_ms(node)?.or(hold_ms(group)?).unwrap_or(0);
         self.for_share = read_share(node)?.or(read_share(group)?).unwrap_or(1.0);
         self.deferrals = AlertDeferral::read_all(node, &self.name)?;
+        self.expected_absence = ExpectedAbsence::read(node, self.for_ms)?.map(Box::new);
 
         let Some(end) = node.field(END_KEY) else { return Ok(()) };
         if self.has_lines() {
@@ -422,7 +434,7 @@ fn read_templates(maps: &[&YamlNode]) -> Result<BTreeMap<String, RuleTemplate>, 
 }
 
 /// The keys of a rule, in the order in which they are usually written.
-pub(super) const RULE_KEYS: [&str; 24] = [
+pub(super) const RULE_KEYS: [&str; 26] = [
     "alert",
     "record",
     LANGUAGE_KEY,
@@ -440,8 +452,10 @@ pub(super) const RULE_KEYS: [&str; 24] = [
     END_KEY,
     DEFERRAL_KEY,
     EXCEPT_KEY,
+    NOT_ALWAYS_ON_KEY,
     "for",
     SHARE_KEY,
+    GRACE_KEY,
     "keep_firing_for",
     "keep_unknown_for",
     LOG_LINES_KEY,
@@ -449,7 +463,6 @@ pub(super) const RULE_KEYS: [&str; 24] = [
     "annotations",
 ];
 const EXCEPT_KEY: &str = "except_hosts";
-const HOST_LABELS: [&str; 4] = ["instance", "agent_host", "node", "host"];
 pub(super) const LOG_LINES_KEY: &str = "log_lines";
 /// The bytes of the name of a group, a rule, a label or an annotation.
 pub(super) const NAME_BYTES_MAX: usize = 1024;

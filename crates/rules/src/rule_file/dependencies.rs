@@ -1,12 +1,13 @@
-//! What shows only when files are seen together: cycles of recording rules, and groups of one name.
+//! What shows only when files are seen together: cycles of recording rules, groups of one name, and deferrals to no rule.
 //!
 //! Prometheus runs both, so they are warnings. A cycle cannot loop: each rule runs once a round, and reads what
 //! the others recorded last.
 
 use super::definition::{RuleDefinition, RuleKind};
 use super::file::RuleFile;
+use crate::default_rules::{DEFAULT_RULES_NAME, default_rule_names};
 use crate::yaml::FileProblem;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 /// The rules that record one metric, and the place of the first.
 struct RecordedMetric<'a> {
@@ -18,7 +19,7 @@ struct RecordedMetric<'a> {
 /// How the name of a file begins that the broker has made from a `PrometheusRule`.
 const KUBERNETES_PREFIX: &str = "kubernetes:";
 
-/// Returns warnings about cycles of recording rules, and about groups of one name in different files.
+/// Returns warnings about cycles of recording rules, groups of one name in different files, and deferrals to no rule.
 #[must_use]
 pub fn check_together(files: &[RuleFile]) -> Vec<String> {
     let mut first_files = HashMap::new();
@@ -29,7 +30,34 @@ pub fn check_together(files: &[RuleFile]) -> Vec<String> {
         let message = format!("the group `{}` is also in {first}; both are evaluated", group.name);
         (*first != group.file).then(|| FileProblem::new(&group.file, message).to_string())
     });
-    recording_cycles(files).into_iter().chain(repeated.take(WARNINGS_MAX)).collect()
+    let mut warnings = recording_cycles(files);
+    warnings.extend(repeated.take(WARNINGS_MAX));
+    warnings.extend(unknown_deferrals(files));
+    warnings
+}
+
+/// A misspelt name in `defers_to` defers nothing. A default rule that is turned off is no mistake.
+fn unknown_deferrals(files: &[RuleFile]) -> Vec<String> {
+    let mut known: HashSet<&str> = default_rule_names().into_iter().collect();
+    known.extend(files.iter().flat_map(RuleFile::rules).map(|rule| rule.name.as_str()));
+
+    let mut warnings = Vec::new();
+    for file in files.iter().filter(|file| file.name != DEFAULT_RULES_NAME) {
+        for rule in file.rules() {
+            for other in rule.deferrals.iter().filter(|other| !known.contains(&*other.alert)) {
+                let message = format!(
+                    "`defers_to` names {:.100}, which is in none of these rule files",
+                    other.alert
+                );
+                let problem = FileProblem::new(&file.name, message);
+                warnings.push(FileProblem { line: rule.line, ..problem }.to_string());
+                if warnings.len() == WARNINGS_MAX {
+                    return warnings;
+                }
+            }
+        }
+    }
+    warnings
 }
 
 /// Returns a sentence for each of the first cycles of recording rules.

@@ -1,9 +1,11 @@
 //! The keys that say when an alert begins and ends, beyond its condition: `for_share`, `defers_to` and `ends_when`.
 
 use super::analysis::ExpressionFacts;
+use super::expected_absence::{GRACE_KEY, NOT_ALWAYS_ON_KEY};
 use super::shared_definitions::{DEFINITIONS_KEY, SharedDefinitions};
 use crate::rule_kinds::{alerts_named, parse_expression};
 use crate::yaml::{FileProblem, YamlNode};
+use promql_parser::parser::Expr;
 
 /// What has to be seen before a firing alert resolves.
 #[derive(Clone, Debug)]
@@ -15,6 +17,7 @@ pub(crate) struct EndCondition {
 /// Other alerts, during which one of this rule does not begin.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct AlertDeferral {
+    pub(super) alert: String,
     /// Selects them from `ALERTS`.
     pub(crate) query: String,
     /// The labels in which the two must agree. One that both lack counts as equal.
@@ -29,6 +32,9 @@ impl EndCondition {
         rule.optional(END_KEY, |node| {
             let query = definitions.expand(node.text()?.trim(), node)?;
             let expr = parse_expression(&query, node)?;
+            if is_bool_comparison(&expr) {
+                return Err(node.problem("with `bool`, the end would always hold; remove it"));
+            }
             let facts = ExpressionFacts::of(&expr);
             strobe_promql::check_evaluable(expr)
                 .map_err(|why| node.problem(format!("in the expression, {why}")))?;
@@ -60,7 +66,15 @@ impl AlertDeferral {
             Some(name) => vec![name.string()?],
             None => vec!["instance".to_owned()],
         };
-        Ok(Self { query: alerts_named(name.text()?, node)?, equal })
+        Ok(Self { alert: name.string()?, query: alerts_named(name.text()?, node)?, equal })
+    }
+}
+
+fn is_bool_comparison(expr: &Expr) -> bool {
+    match expr {
+        Expr::Paren(inner) => is_bool_comparison(&inner.expr),
+        Expr::Binary(comparison) => comparison.return_bool(),
+        _ => false,
     }
 }
 
@@ -82,7 +96,8 @@ pub(super) fn needs_episode_support(rule: &YamlNode, group: &YamlNode) -> bool {
 pub(super) const END_KEY: &str = "ends_when";
 pub(super) const DEFERRAL_KEY: &str = "defers_to";
 pub(super) const SHARE_KEY: &str = "for_share";
-pub(super) const EPISODE_KEYS: [&str; 3] = [END_KEY, DEFERRAL_KEY, SHARE_KEY];
+pub(super) const EPISODE_KEYS: [&str; 5] =
+    [END_KEY, DEFERRAL_KEY, SHARE_KEY, GRACE_KEY, NOT_ALWAYS_ON_KEY];
 const DEFERRALS_MAX: usize = 32;
 /// An alert can be pending for `for` divided by its share.
 const SHARE_MIN: f64 = 0.1;

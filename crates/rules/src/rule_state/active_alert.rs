@@ -210,6 +210,11 @@ impl ActiveAlert {
 }
 
 impl PendingBreaks {
+    /// Returns one break that has lasted since the alert became pending.
+    pub(super) fn whole(active_ms: i64) -> Self {
+        Self { past_ms: 0, since_ms: Some(active_ms) }
+    }
+
     fn total_ms(self, now_ms: i64) -> i64 {
         self.past_ms + self.since_ms.map_or(0, |since_ms| (now_ms - since_ms).max(0))
     }

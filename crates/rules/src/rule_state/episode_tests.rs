@@ -202,3 +202,43 @@ fn keys_that_cannot_work_are_refused() {
         assert!(error.contains(wanted), "{error}");
     }
 }
+
+#[test]
+fn a_host_that_is_not_always_on_stays_pending_and_so_holds_back_other_alerts() {
+    let mut story = AlertStory::new("expr: up == 0, not_always_on: [a]");
+    story.step(0, "up == 0: a=0 a:9100=0 b=0", "b fires");
+    story.step(900_000, "up == 0: a=0 a:9100=0 b=0", "");
+    assert_eq!(story.state.lost_instances().count(), 3);
+}
+
+#[test]
+fn marking_a_host_as_not_always_on_ends_its_alert() {
+    let mut before = AlertStory::new("expr: up == 0");
+    before.step(0, "up == 0: a=0", "a fires");
+    let mut story = restart(before, AlertStory::new("expr: up == 0, not_always_on: [a]"), 1);
+    story.step(2, "up == 0: a=0", "a given up");
+    story.step(3, "up == 0: a=0", "");
+    assert_eq!(story.state.lost_instances().count(), 1);
+}
+
+#[test]
+fn announcements_that_cannot_be_read_delay_nothing() {
+    let mut story = AlertStory::new("expr: up == 0, reboot_grace: 15m");
+    let query = story.state.rules()[0].definition().promql_queries().last().unwrap().to_owned();
+    story.step(0, &format!("up == 0: a=0; {query}: a=1"), "");
+    story.step(1, &format!("up == 0: a=0; {query} errs"), "a fires");
+}
+
+#[test]
+fn mistakes_in_an_end_a_grace_and_a_deferral_are_pointed_out() {
+    let parse = |keys: &str| {
+        let text = format!("groups: [{{name: g, rules: [{{alert: A, expr: x > 9, {keys}}}]}}]");
+        RuleFile::parse("f", text.as_bytes()).map_err(|why| why.to_string())
+    };
+    assert!(parse("ends_when: (x < bool 1)").unwrap_err().contains("would always hold"));
+    assert!(parse("for: 5m, reboot_grace: 5m").unwrap_err().contains("more than `for`"));
+
+    let file = parse("defers_to: [{alert: HostLost}, {alert: HostLots}]").unwrap();
+    let warnings = crate::rule_file::check_together(&[file]);
+    assert!(matches!(&warnings[..], [only] if only.contains("HostLots")), "{warnings:?}");
+}

@@ -16,6 +16,7 @@
 //! The caller keeps the schedule and answers the queries, so a broker, a rehearsal and a unit test run the same
 //! code. It calls `new`, perhaps `InheritedState::distribute`, and then `evaluate` once an interval.
 
+mod absent_hosts;
 mod active_alert;
 mod admission;
 mod data_outage;

@@ -1,5 +1,6 @@
 //! One evaluation of one rule: from its query's result to changed alerts and samples to record.
 
+use super::absent_hosts::{AbsentHosts, NOT_ALWAYS_ON};
 use super::active_alert::{ActiveAlert, AlertProvenance, DoubtCause, PendingBreaks};
 use super::admission::admit;
 use super::evidence::{AbsenceVerdict, DataGap, EvidenceGatherer, RETIRED, has_host_returned};
@@ -197,23 +198,26 @@ impl RuleState {
     ) {
         let (rule, now_ms) = (&*self.definition, round.now_ms);
         let mut evidence = EvidenceGatherer::new(rule, self.gap.as_ref());
+        let absent_hosts = AbsentHosts::default();
+
+        // An alert that fired before its host was marked as not always on ends below, and then begins as pending.
+        alerts.retain(|key, alert| {
+            let is_firing = || self.alerts.get(key).is_some_and(|old| old.fired_ms.is_some());
+            !(rule.is_not_always_on(&alert.series) && is_firing())
+        });
 
         for (key, alert) in &mut alerts {
             if let Some(before) = self.alerts.get(key) {
                 alert.continue_from(before, now_ms);
             }
-
-            // The time without a host does not count towards `for`.
-            if alert.fired_ms.is_none() && has_host_returned(alert, round) {
-                alert.active_ms = now_ms;
-                alert.breaks = PendingBreaks::default();
-            }
-
-            let is_due = alert.fired_ms.is_none() && rule.for_ms <= alert.held_for_ms(now_ms);
-            match is_due.then(|| evidence.reason_to_wait(alert, round)) {
-                Some(Some(reason)) => alert.mark_unknown(DoubtCause::Outage, reason, now_ms),
-                Some(None) => (alert.fired_ms, alert.doubt) = (Some(now_ms), None),
-                None => alert.doubt = None,
+            if alert.fired_ms.is_some() {
+                alert.doubt = None;
+            } else if let Some(reason) = absent_hosts.reason_for(rule, &alert.series, round) {
+                // All of `for` remains afterwards, in which the targets on a rebooted host come back too.
+                alert.breaks = PendingBreaks::whole(alert.active_ms);
+                alert.mark_unknown(DoubtCause::Outage, reason.to_owned(), now_ms);
+            } else {
+                fire_if_due(rule, alert, &mut evidence, round);
             }
         }
 
@@ -278,6 +282,11 @@ impl RuleState {
             return false;
         }
 
+        if self.definition.is_not_always_on(&alert.series) {
+            alert.mark_unknown(DoubtCause::EndedSeries, NOT_ALWAYS_ON.to_owned(), round.now_ms);
+            return false;
+        }
+
         let verdict = match &self.last_error {
             Some(why) => AbsenceVerdict::Unknown(
                 DoubtCause::Outage,
@@ -332,6 +341,29 @@ impl RuleState {
             self.written = Arc::new(current);
         }
         samples
+    }
+}
+
+/// Fires a pending alert whose `for` has passed, unless it may be an effect of missing data.
+fn fire_if_due(
+    rule: &RuleDefinition,
+    alert: &mut ActiveAlert,
+    evidence: &mut EvidenceGatherer<'_>,
+    round: &mut EvaluationRound<'_>,
+) {
+    let now_ms = round.now_ms;
+
+    // The time without a host does not count towards `for`.
+    if has_host_returned(alert, round) {
+        alert.active_ms = now_ms;
+        alert.breaks = PendingBreaks::default();
+    }
+
+    let is_due = rule.for_ms <= alert.held_for_ms(now_ms);
+    match is_due.then(|| evidence.reason_to_wait(alert, round)) {
+        Some(Some(reason)) => alert.mark_unknown(DoubtCause::Outage, reason, now_ms),
+        Some(None) => (alert.fired_ms, alert.doubt) = (Some(now_ms), None),
+        None => alert.doubt = None,
     }
 }
 

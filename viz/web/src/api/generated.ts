@@ -2914,6 +2914,10 @@ export interface DefaultRuleChange {
    * If given, `is_enabled` applies only to these.
    */
   hosts?: string[] | null;
+  /**
+   * For `HostLost`: whether `hosts` are expected to be always on.
+   */
+  is_always_on?: boolean | null;
   is_enabled?: boolean | null;
   name: string;
   /**
@@ -2931,6 +2935,10 @@ export interface ListedDefaultRule {
   is_locked: boolean;
   meaning: string;
   name: string;
+  /**
+   * The hosts that may be down without an alert. Only `HostLost` has any.
+   */
+  not_always_on: string[];
   severity: string;
   threshold: ListedThreshold | null;
 }

@@ -33,6 +33,13 @@ const ODD_BUT_HEALTHY = `
   node_hwmon_temp_crit_celsius{chip=isa,sensor=temp2} 100
   ipmi_sensor_state{id=7,name=PS2 Status,type=Power Supply} 2
   strobe_ipmi_present{id=7,name=PS2 Status,type=Power Supply} 0
+  ipmi_sensor_state{id=8,name=HDD 7,type=Drive Slot} 2
+  strobe_ipmi_present{id=8,name=HDD 7,type=Drive Slot} 0
+  node_hwmon_chip_names{chip=cpu,chip_name=coretemp} 1
+  node_hwmon_temp_celsius{chip=cpu,sensor=temp1} 100
+  node_hwmon_temp_crit_celsius{chip=cpu,sensor=temp1} 100
+  node_md_disks_required{device=md9} 32
+  node_md_disks{device=md9,state=active} 4
   node_md_disks_required{device=md127} 0
   node_md_state{device=md127,state=inactive} 1
   strobe_systemd_unit_failed{name=session-4.scope} 1`;
@@ -44,6 +51,7 @@ const FAULTY = `
   smartctl_device_smart_status{instance=nas-2:9633,device=sda} 1
   node_md_disks_required{device=md0} 2
   node_md_disks{device=md0,state=active} 1
+  ipmi_sensor_state{id=9,name=HDD 2,type=Drive Slot} 2
   node_hwmon_fan_rpm{chip=isa,sensor=fan2} 0
   ALERTS{alertname=FanFailed,alertstate=firing,chip=isa,sensor=fan2} 1
   ALERTS{alertname=RaidDegraded,alertstate=firing,device=md0} 1
@@ -56,16 +64,17 @@ test("the fleet leads to the faults of a host, whose odd sensors and ZFS cache a
   const act = async (page) => {
     await link(page, "1 host with faulty hardware").click();
     await link(page, "nas-3").waitFor({ state: "detached" });
-    await page.getByRole("row", { name: /nas-2 Up array degraded \+2 .* 25\.0 %/ }).waitFor();
+    await page.getByRole("row", { name: /nas-2 Up array degraded \+3 .* 25\.0 %/ }).waitFor();
 
     await link(page, "nas-2").click();
     await page.locator(".host-tile", { hasText: "32 GiB used" }).waitFor();
     await page.getByRole("listitem").filter({ hasText: "1 failed systemd unitbackup.service" }).waitFor();
-    await button(page, "3 hardware faults").click();
+    await button(page, "4 hardware faults").click();
     const section = page.getByRole("region", { name: "Hardware" });
     assert.deepEqual(await section.locator("li .grow").allInnerTexts(), [
       "md0 has lost 1 disk.",
       "sdb fails its SMART self-assessment.",
+      "HDD 2 reports a failed drive.",
       "nct6798 fan2 has reported a stopped or missing fan (alert FanFailed).",
     ]);
     await button(section, "Drives").click();

@@ -7,10 +7,12 @@ import type { ListedMachine } from "../../api/generated";
 import { useQuery } from "../../api/query";
 import { hostLink, instanceOfId, link } from "../../app/links";
 import { type TimeSelection, timeFields } from "../../app/time-selection";
+import { Actions } from "../../ui/button";
 import { ago, duration, format, moment } from "../../ui/format";
 import { StateBadge } from "../../ui/host-state";
 import { Tabs } from "../../ui/tabs";
 import { joinFacts } from "../../ui/text";
+import { AlwaysOnButton } from "./always-on";
 import { loadFacts } from "./facts";
 import { canOfferHostChanges, RetireButton } from "./retire";
 
@@ -56,7 +58,12 @@ export function HostHeader({ id, info, tab, selection }: HostHeaderProps): VNode
           {info && <StateBadge state={info.state} />}
           {info && <Tabs label="Host" tabs={tabs} current={tabLink(tab)} />}
         </div>
-        {info && !isScraped(info) && canOfferHostChanges() && <RetireButton machine={info} />}
+        {info && (
+          <Actions>
+            <AlwaysOnButton instance={info.instance} />
+            {!isScraped(info) && canOfferHostChanges() && <RetireButton machine={info} />}
+          </Actions>
+        )}
         {info && <Labels info={info} />}
         {info && <Facts info={info} />}
       </div>

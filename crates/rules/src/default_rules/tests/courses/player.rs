@@ -30,6 +30,7 @@ pub(super) struct CoursePlayer {
     firing: BTreeSet<LabelSet>,
     /// A `+` for each alert that began to fire, and a `-` for each that resolved.
     heard: String,
+    pub(super) takes_large_steps: bool,
 }
 
 struct CourseSource {
@@ -66,6 +67,7 @@ impl CoursePlayer {
             values: BTreeMap::new(),
             firing: BTreeSet::new(),
             heard: String::new(),
+            takes_large_steps: true,
         };
         player.play(healthy, 3 * HOUR_MS);
         player
@@ -94,7 +96,9 @@ impl CoursePlayer {
             assert_eq!(self.state.rules()[0].last_error(), None);
             self.note(changes);
 
-            let is_steady = at_ms - start_ms >= HOUR_MS / 2 && self.now_ms - at_ms > LARGE_STEP_MS;
+            let is_steady = self.takes_large_steps
+                && at_ms - start_ms >= HOUR_MS / 2
+                && self.now_ms - at_ms > LARGE_STEP_MS;
             let interval_ms = self.state.group().interval_ms.unwrap();
             self.due_ms += if is_steady { LARGE_STEP_MS } else { interval_ms };
 
@@ -160,7 +164,8 @@ impl CoursePlayer {
         let mut before = std::mem::take(&mut self.values);
         for (labels, course) in &state.series {
             let metric = BTreeSet::from([labels.value(NAME).to_owned()]);
-            let is_needed = rule.depends_on(&metric) || labels.value(NAME) == "up";
+            let is_needed = rule.depends_on(&metric)
+                || ["up", "strobe_host_shutting_down"].contains(&labels.value(NAME));
             if !is_needed || matches!(course, SeriesCourse::Absent) {
                 continue;
             }
@@ -195,7 +200,7 @@ impl CoursePlayer {
 
 impl RuleDataSource for CourseSource {
     fn query(&mut self, expression: &str, at_ms: i64) -> Result<QueryAnswer, String> {
-        let parse = || StandingQuery::parse(expression).unwrap();
+        let parse = || StandingQuery::parse(expression).unwrap().lazy(true);
         let query = self.parsed.entry(expression.to_owned()).or_insert_with(parse);
         let answer = self.engine.standing(query, at_ms, &QueryLimits::usual(), Deadline::never());
         QueryAnswer::from_output(answer.unwrap().output)

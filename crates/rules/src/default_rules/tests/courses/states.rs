@@ -77,7 +77,7 @@ impl PartState {
         state
     }
 
-    fn read(values: Option<&YamlNode>, part: &YamlNode) -> Self {
+    pub(super) fn read(values: Option<&YamlNode>, part: &YamlNode) -> Self {
         let shared = part.required("labels").unwrap().labels().unwrap();
         let entries = values.into_iter().flat_map(|values| values.entries().unwrap());
         let series = entries.map(|entry| {

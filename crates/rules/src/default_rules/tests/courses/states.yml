@@ -54,15 +54,18 @@ file system:
     node_filesystem_files: 6e6
     node_filesystem_files_free: 5e6
     node_filesystem_readonly: 0
+    strobe_fstab_mounted: 1
   faults:
     DiskFullSoon:
       state: {node_filesystem_avail_bytes: -1e6/s}
       worst: {node_filesystem_avail_bytes: 0}
       paused: {node_filesystem_avail_bytes: +0/s}
       fires_within: 2h
+      ends_within: 1h
     DiskFull:
       state: {node_filesystem_avail_bytes: 0.5e9}
       worst: {node_filesystem_avail_bytes: 0, node_filesystem_files_free: 0, node_filesystem_readonly: 1}
+    FilesystemNotMounted: {state: {strobe_fstab_mounted: 0}}
     FilesystemReadOnly: {state: {node_filesystem_readonly: 1}}
 
 network mount:
@@ -154,6 +157,12 @@ sensors:
   healthy:
     'node_hwmon_temp_celsius{chip="nvme_nvme0",sensor="temp1"}': 45
     'node_hwmon_temp_crit_celsius{chip="nvme_nvme0",sensor="temp1"}': 84.85
+    'node_hwmon_temp_celsius{chip="platform_coretemp_0",sensor="temp1"}': 50
+    'node_hwmon_temp_crit_celsius{chip="platform_coretemp_0",sensor="temp1"}': 100
+    'node_hwmon_chip_names{chip="platform_coretemp_0",chip_name="coretemp"}': 1
+    'ipmi_sensor_state{id="3",name="Drive 0",type="Drive Slot"}': 0
+    'strobe_ipmi_present{id="3",name="Drive 0",type="Drive Slot"}': 1
+    'ipmi_sensor_state{id="4",name="ROMB Battery",type="Battery"}': 0
     'ipmi_fan_speed_state{id="1",name="FAN1"}': 0
     'ipmi_sensor_state{id="2",name="PS2 Status",type="Power Supply"}': 0
     'strobe_ipmi_present{id="2",name="PS2 Status",type="Power Supply"}': 1
@@ -171,6 +180,17 @@ sensors:
       worst:
         'ipmi_sensor_state{id="2",name="PS2 Status",type="Power Supply"}': 0
         'strobe_ipmi_present{id="2",name="PS2 Status",type="Power Supply"}': 0
+    CpuTooHot:
+      state: {'node_hwmon_temp_celsius{chip="platform_coretemp_0",sensor="temp1"}': 100}
+      fires_within: 150m
+    ServerPartFailed:
+      state: {'ipmi_sensor_state{id="3",name="Drive 0",type="Drive Slot"}': 2}
+      worst:
+        'ipmi_sensor_state{id="3",name="Drive 0",type="Drive Slot"}': 0
+        'strobe_ipmi_present{id="3",name="Drive 0",type="Drive Slot"}': 0
+    BatteryFailed:
+      state: {'ipmi_sensor_state{id="4",name="ROMB Battery",type="Battery"}': 2}
+      worst: {'ipmi_sensor_state{id="4",name="ROMB Battery",type="Battery"}': NaN}
     Undervoltage: {state: {'node_hwmon_in_lcrit_alarm_volts{chip="firmware",sensor="in0"}': 0.001}, ends_within: 7h}
 
 network:
@@ -215,7 +235,7 @@ container:
     ContainerThrottled:
       state: {'container_cpu_cfs_throttled_periods_total{name="shop"}': +9/s}
       worst: {'container_cpu_cfs_throttled_periods_total{name="shop"}': +10/s}
-      fires_within: 100m
+      fires_within: 7h
     CpuPressure:
       state:
         'strobe_culprit_cpu_wait_seconds_total{name="shop"}': +2/s

@@ -62,7 +62,7 @@ export function DefaultRuleActions({ rule, host = "" }: { rule: DefaultRule; hos
 }
 
 /** How a rule differs from the one that Strobe ships. */
-export function Adjustments({ rule: { name, threshold, except_hosts } }: { rule: DefaultRule }) {
+export function Adjustments({ rule: { name, threshold, except_hosts, not_always_on } }: { rule: DefaultRule }) {
   return (
     <>
       {threshold && threshold.value !== threshold.default && (
@@ -76,6 +76,7 @@ export function Adjustments({ rule: { name, threshold, except_hosts } }: { rule:
           {canChangeRules() && <TurnOnButton name={name} host={host} />}
         </span>
       ))}
+      {not_always_on.length > 0 && <Hint>Not always on: {not_always_on.join(", ")}</Hint>}
     </>
   );
 }

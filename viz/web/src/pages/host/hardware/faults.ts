@@ -38,10 +38,13 @@ const DRIVE_FAILING: FaultType = { title: "drive failing", tone: "alarm" };
 const MEMORY_FAILING: FaultType = { title: "memory failing", tone: "alarm" };
 const OVERHEATING: FaultType = { title: "overheating", tone: "alarm" };
 const POWER_FAILED: FaultType = { title: "power supply failed", tone: "alarm" };
+const PART_FAILED: FaultType = { title: "part failed", tone: "alarm" };
 const DISK_ERRORS: FaultType = { title: "disk errors", tone: "warn" };
 const WORN_OUT: FaultType = { title: "drive worn out", tone: "warn" };
 const MEMORY_ERRORS: FaultType = { title: "memory errors", tone: "warn" };
 const FAN_FAILED: FaultType = { title: "fan failed", tone: "warn" };
+const BATTERY_FAILED: FaultType = { title: "battery failed", tone: "warn" };
+const CPU_HOT: FaultType = { title: "CPU too hot", tone: "warn" };
 const UNDERVOLTAGE: FaultType = { title: "undervoltage", tone: "warn" };
 const BOND_DEGRADED: FaultType = { title: "bond degraded", tone: "warn" };
 
@@ -55,6 +58,11 @@ const NVME_WARNINGS = [
 ];
 /** On Super I/O chips, readings and limits can be anything. */
 export const SUPER_IO_CHIPS = "nct6.*|it8.*|w83.*|f71.*|f8.*|sch5.*|dme1737|pc87.*|smsc47.*";
+/** A CPU is made to run at its limit under load. */
+const CPU_CHIPS = "coretemp|k10temp|zenpower|cpu_thermal|x86_pkg_temp";
+/** The sensors of presence and of redundancy are critical for an empty bay or socket. */
+const FAULT_SENSORS = 'name!~"(?i).*(pres|prs|redund|mirror|spare).*"';
+const PART_NAMES: Record<string, string> = { "Drive Slot": "drive", Memory: "memory module", Processor: "processor" };
 
 const ARRAY_CHECKS: FaultCheck[] = [
   {
@@ -78,9 +86,15 @@ const ARRAY_CHECKS: FaultCheck[] = [
   {
     ...ARRAY_DEGRADED,
     kinds: ["md"],
-    query: (select) =>
-      `${select("node_md_disks_required")} - ignoring (state) ${select("node_md_disks", 'state="active"')} > 0
-        or ${select("strobe_md_disks_missing")} > 0`,
+    // A NAS creates its system mirror with more slots than it has disks. Only the alert knows if it once had more.
+    query: (select) => {
+      const [required, active] = [select("node_md_disks_required"), select("node_md_disks", 'state="active"')];
+      const inactive = `${required} - ignoring (state) ${active}`;
+      const isLargeMirror = `${required} > 3 and ${select("strobe_md_mirror")} == 1 or ${required} > 4 > ignoring (state) 2 * ${active}`;
+      return `${inactive} > 0 unless (${inactive} > 1 and (${isLargeMirror}))
+        or max without (state) (${select("node_md_disks", 'state="failed"')}) > 0 and ${inactive} > 0
+        or ${select("strobe_md_disks_missing")} > 0`;
+    },
     describe: (missing) => `has lost ${counted(missing, "disk")}`,
   },
   {
@@ -99,18 +113,18 @@ const ARRAY_CHECKS: FaultCheck[] = [
 
 const DRIVE_CHECKS: FaultCheck[] = [
   {
-    // An NVMe drive also fails its verdict while it is hot.
+    // An NVMe drive also fails its verdict while it is hot, and from the end of its rated endurance.
     ...DRIVE_FAILING,
     kinds: ["drive"],
     query: (select) =>
       `${select("smartctl_device_smart_status")} == 0 unless ${select("smartctl_device_critical_warning")} == 2
-        or ${select("smartmon_device_smart_healthy")} == 0`,
+        unless ${onlyWorn(select)} or ${select("smartmon_device_smart_healthy")} == 0`,
     describe: () => "fails its SMART self-assessment",
   },
   {
     ...DRIVE_FAILING,
     kinds: ["drive"],
-    query: (select) => `${select("smartctl_device_critical_warning")} > 0 != 2`,
+    query: (select) => `${select("smartctl_device_critical_warning")} > 0 != 2 unless ${onlyWorn(select)}`,
     describe: (bits) =>
       `reports ${NVME_WARNINGS.filter((_, bit) => (bits >> bit) & 1).join(", ") || `warning ${bits}`}`,
   },
@@ -122,13 +136,28 @@ const DRIVE_CHECKS: FaultCheck[] = [
     describe: () => "has stopped answering",
   },
   {
-    // A healthy Crucial MX500 shows 1 pending sector at times.
+    ...DRIVE_FAILING,
+    kinds: ["drive"],
+    query: (select) =>
+      `${select("smartctl_device_available_spare")} < ${select("smartctl_device_available_spare_threshold")}
+        and ${select("smartctl_device_critical_warning")} == 0`,
+    describe: () => "has too few spare blocks left",
+  },
+  {
+    // A healthy Crucial MX500 shows 1 pending sector at times. On some SSDs, the attribute is a copy of number 5.
     ...DISK_ERRORS,
     kinds: ["drive"],
     query: (select) => {
       const pending = select("smartctl_device_attribute", 'attribute_id="197"', 'attribute_value_type="raw"');
       const mx500 = select("smartctl_device", 'model_name=~".*MX500.*"');
-      return `${pending} > 0 unless (${pending} == 1 and on (instance, device) ${mx500})`;
+      const retired = select(
+        "smartctl_device_attribute",
+        'attribute_id="5"',
+        'attribute_value_type="raw"',
+        'attribute_flags_short="-O--CK"',
+      );
+      return `${pending} > 0 unless (${pending} == 1 and on (instance, device) ${mx500})
+        unless on (instance, device) (${pending} == ignoring (attribute_id, attribute_name) ${retired})`;
     },
     describe: (count) => `has ${counted(count, "unreadable sector")}`,
   },
@@ -162,7 +191,7 @@ const BOARD_CHECKS: FaultCheck[] = [
     kinds: ["hwmon"],
     query: (select) =>
       `${select("node_hwmon_temp_celsius")} >= (${select("node_hwmon_temp_crit_celsius")} > 50) < 126
-        unless on (instance, chip) ${select("node_hwmon_chip_names", `chip_name=~"${SUPER_IO_CHIPS}"`)}`,
+        unless on (instance, chip) ${select("node_hwmon_chip_names", `chip_name=~"${SUPER_IO_CHIPS}|${CPU_CHIPS}"`)}`,
     describe: () => "has reached its temperature limit",
   },
   {
@@ -195,6 +224,20 @@ const BOARD_CHECKS: FaultCheck[] = [
     describe: () => "reports a failed or unplugged power supply",
   },
   {
+    ...PART_FAILED,
+    kinds: ["ipmi"],
+    query: (select) =>
+      `${select("ipmi_sensor_state", 'type=~"Drive Slot|Memory|Processor"', FAULT_SENSORS)} == 2
+        unless ${select("strobe_ipmi_present")} == 0`,
+    describe: (_, { type = "" }) => `reports a failed ${PART_NAMES[type]}`,
+  },
+  {
+    ...BATTERY_FAILED,
+    kinds: ["ipmi"],
+    query: (select) => `${select("ipmi_sensor_state", 'type="Battery"', FAULT_SENSORS)} == 2`,
+    describe: () => "reports a failed battery",
+  },
+  {
     ...FAN_FAILED,
     kinds: ["ipmi"],
     query: (select) =>
@@ -220,6 +263,9 @@ const ALERT_CHECKS: FaultCheck[] = [
   alertCheck("MemoryErrors", MEMORY_FAILING, ["memory"], "has had uncorrectable errors", 'errors="uncorrectable"'),
   alertCheck("Overheating", OVERHEATING, ["hwmon", "drive", "ipmi"], "has reached its temperature limit"),
   alertCheck("PowerSupplyFailed", POWER_FAILED, ["ipmi"], "has reported a failed or missing power supply"),
+  alertCheck("ServerPartFailed", PART_FAILED, ["ipmi"], "has reported a failed part"),
+  alertCheck("BatteryFailed", BATTERY_FAILED, ["ipmi"], "has reported a failed battery"),
+  alertCheck("CpuTooHot", CPU_HOT, ["hwmon"], "has been at its temperature limit for hours"),
   alertCheck("DiskErrors", DISK_ERRORS, ["btrfs", "drive"], "has had new errors"),
   alertCheck("MemoryErrors", MEMORY_ERRORS, ["memory"], "has corrected many errors", 'errors="correctable"'),
   alertCheck("FanFailed", FAN_FAILED, ["hwmon", "ipmi"], "has reported a stopped or missing fan"),
@@ -235,6 +281,13 @@ export const FAULT_CHECKS: readonly FaultCheck[] = [ARRAY_CHECKS, DRIVE_CHECKS, 
 /** `matchers` choose the hosts. */
 export function selectorFor(matchers: string[]): Select {
   return (metric, ...more) => `${metric}{${[...matchers, ...more].join()}}`;
+}
+
+/** Selects the NVMe drives whose only warning is that they have passed their rated endurance. */
+function onlyWorn(select: Select): string {
+  const drive = (name: string) => select(`smartctl_device_${name}`);
+  return `(${drive("critical_warning")} == 4 and ${drive("percentage_used")} >= 100 and ${drive("media_errors")} == 0
+    and ${drive("available_spare")} > ${drive("available_spare_threshold")})`;
 }
 
 function alertCheck(

@@ -1,0 +1,54 @@
+//! Finds the pending alerts of hosts that are expected to be down. Most rounds have none, and ask nothing.
+
+use super::round::{EvaluationRound, INSTANCE, labels_agree};
+use crate::rule_file::{RuleDefinition, host_names};
+use std::cell::OnceCell;
+use std::collections::HashMap;
+use strobe_promql::SeriesLabels;
+
+/// The hosts that one rule waits for in one round.
+#[derive(Default)]
+pub(super) struct AbsentHosts {
+    /// The further labels of each host that is rebooting, by its name.
+    rebooting: OnceCell<HashMap<String, Vec<SeriesLabels>>>,
+}
+
+impl AbsentHosts {
+    /// Returns why the host of `series` is expected to be down.
+    pub(super) fn reason_for(
+        &self,
+        rule: &RuleDefinition,
+        series: &SeriesLabels,
+        round: &mut EvaluationRound<'_>,
+    ) -> Option<&'static str> {
+        if rule.is_not_always_on(series) {
+            return Some(NOT_ALWAYS_ON);
+        }
+
+        let query = rule.expected_absence.as_ref()?.reboot_query.as_ref()?;
+        let rebooting = self.rebooting.get_or_init(|| read_rebooting(query, round));
+        // Two sites may each have a host of this name.
+        let mut namesakes = host_names(series).filter_map(|name| rebooting.get(name)).flatten();
+        namesakes.any(|host| labels_agree(host, series)).then_some(REBOOTING)
+    }
+}
+
+fn read_rebooting(
+    query: &str,
+    round: &mut EvaluationRound<'_>,
+) -> HashMap<String, Vec<SeriesLabels>> {
+    let mut rebooting = HashMap::<_, Vec<_>>::new();
+    // If the announcements cannot be read nothing waits: one alert too many is better than one too few.
+    let Ok(answer) = round.query(query) else { return rebooting };
+
+    // A target on the host has another job and instance.
+    let source_labels = [INSTANCE, "job"].map(str::to_owned);
+    for sample in answer.samples {
+        let name = sample.labels.value(INSTANCE).to_owned();
+        rebooting.entry(name).or_default().push(sample.labels.without(&source_labels));
+    }
+    rebooting
+}
+
+pub(super) const NOT_ALWAYS_ON: &str = "its host is not always on";
+const REBOOTING: &str = "its host has announced a shutdown";
