@@ -267,7 +267,7 @@ export interface ApiRoutes {
        */
       check: string;
       /**
-       * Makes it a job that should run at these times, such as `30 2 * * *`.
+       * Makes it a job that should run at these times, such as `30 2 * * *`, or as in systemd's `OnCalendar`, `Mon..Fri 02:30`.
        */
       cron?: string;
       /**
