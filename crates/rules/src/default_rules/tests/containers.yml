@@ -61,22 +61,22 @@ tests:
     interval: 1m
     input_series:
       # A container that is replaced halfway, and its pod.
-      - {series: 'container_cpu_cfs_periods_total{instance="a",id="/pod/1",namespace="shop",pod="cart",container="app",name="1"}', values: 0+600x30 stale}
-      - {series: 'container_cpu_cfs_throttled_periods_total{instance="a",id="/pod/1",namespace="shop",pod="cart",container="app",name="1"}', values: 0+540x30 stale}
-      - {series: 'container_cpu_cfs_periods_total{instance="a",id="/pod/2",namespace="shop",pod="cart",container="app",name="2"}', values: _x30 0+600x40}
-      - {series: 'container_cpu_cfs_throttled_periods_total{instance="a",id="/pod/2",namespace="shop",pod="cart",container="app",name="2"}', values: _x30 0+540x40}
-      - {series: 'container_cpu_cfs_periods_total{instance="a",id="/pod",namespace="shop",pod="cart"}', values: 0+600x70}
-      - {series: 'container_cpu_cfs_throttled_periods_total{instance="a",id="/pod",namespace="shop",pod="cart"}', values: 0+540x70}
-      # These stay quiet: an idle one with short bursts, light throttling, and a build of 40 minutes.
-      - {series: 'container_cpu_cfs_periods_total{instance="a",name="idle"}', values: 0+20x70}
-      - {series: 'container_cpu_cfs_throttled_periods_total{instance="a",name="idle"}', values: 0+18x70}
-      - {series: 'container_cpu_cfs_periods_total{instance="a",name="light"}', values: 0+600x70}
-      - {series: 'container_cpu_cfs_throttled_periods_total{instance="a",name="light"}', values: 0+180x70}
-      - {series: 'container_cpu_cfs_periods_total{instance="a",name="build"}', values: 0+600x70}
-      - {series: 'container_cpu_cfs_throttled_periods_total{instance="a",name="build"}', values: 0+600x40 24000x30}
+      - {series: 'container_cpu_cfs_periods_total{instance="a",id="/pod/1",namespace="shop",pod="cart",container="app",name="1"}', values: 0+600x200 stale}
+      - {series: 'container_cpu_cfs_throttled_periods_total{instance="a",id="/pod/1",namespace="shop",pod="cart",container="app",name="1"}', values: 0+540x200 stale}
+      - {series: 'container_cpu_cfs_periods_total{instance="a",id="/pod/2",namespace="shop",pod="cart",container="app",name="2"}', values: _x200 0+600x200}
+      - {series: 'container_cpu_cfs_throttled_periods_total{instance="a",id="/pod/2",namespace="shop",pod="cart",container="app",name="2"}', values: _x200 0+540x200}
+      - {series: 'container_cpu_cfs_periods_total{instance="a",id="/pod",namespace="shop",pod="cart"}', values: 0+600x400}
+      - {series: 'container_cpu_cfs_throttled_periods_total{instance="a",id="/pod",namespace="shop",pod="cart"}', values: 0+540x400}
+      # These stay quiet: an idle one with short bursts, light throttling, and a build of five hours.
+      - {series: 'container_cpu_cfs_periods_total{instance="a",name="idle"}', values: 0+20x400}
+      - {series: 'container_cpu_cfs_throttled_periods_total{instance="a",name="idle"}', values: 0+18x400}
+      - {series: 'container_cpu_cfs_periods_total{instance="a",name="light"}', values: 0+600x400}
+      - {series: 'container_cpu_cfs_throttled_periods_total{instance="a",name="light"}', values: 0+180x400}
+      - {series: 'container_cpu_cfs_periods_total{instance="a",name="build"}', values: 0+600x400}
+      - {series: 'container_cpu_cfs_throttled_periods_total{instance="a",name="build"}', values: 0+600x300 180000x100}
     alert_rule_test:
       - alertname: ContainerThrottled
-        eval_time: 68m
+        eval_time: 398m
         exp_alerts:
           - exp_labels: {severity: warning, instance: a, namespace: shop, pod: cart, container: app}
             exp_annotations:

@@ -144,9 +144,9 @@ tests:
       - {series: 'ipmi_fan_speed_state{instance="a",team="db",id="1",name="FAN1"}', values: 0x9 NaNx9 stale _x9 NaNx9 stale NaNx18 0x30}
       - {series: 'ipmi_sensor_state{instance="a",team="db",id="2",name="PS2 Status",type="Power Supply"}', values: 0x19 stale _x9 0x9 stale 0x49}
       - {series: 'strobe_ipmi_present{instance="a",team="db",id="2",name="PS2 Status",type="Power Supply"}', values: 1x9 0x9 stale _x9 0x9 stale 0x18 1x30}
-      - {series: 'node_hwmon_temp_celsius{instance="a",team="db",chip="platform_coretemp_0",sensor="temp1"}', values: 100x19 stale _x9 100x9 stale 100x18 60x30}
-      - {series: 'node_hwmon_temp_crit_celsius{instance="a",team="db",chip="platform_coretemp_0",sensor="temp1"}', values: 100x90}
-      - {series: 'node_hwmon_chip_names{instance="a",team="db",chip="platform_coretemp_0",chip_name="coretemp"}', values: 1x90}
+      - {series: 'node_hwmon_temp_celsius{instance="a",team="db",chip="pci0000:00_0000:03:00_0",sensor="temp1"}', values: 100x19 stale _x9 100x9 stale 100x18 60x30}
+      - {series: 'node_hwmon_temp_crit_celsius{instance="a",team="db",chip="pci0000:00_0000:03:00_0",sensor="temp1"}', values: 100x90}
+      - {series: 'node_hwmon_chip_names{instance="a",team="db",chip="pci0000:00_0000:03:00_0",chip_name="mlx5"}', values: 1x90}
     promql_expr_test:
       - {expr: 'changes(ALERTS_FOR_STATE[2h]) > 0', eval_time: 90m, exp_samples: []}
       - {expr: ALERTS, eval_time: 74m, exp_samples: []}
@@ -170,9 +170,9 @@ tests:
       - alertname: Overheating
         eval_time: 58m
         exp_alerts:
-          - exp_labels: {severity: critical, instance: a, team: db, chip: platform_coretemp_0}
+          - exp_labels: {severity: critical, instance: a, team: db, chip: "pci0000:00_0000:03:00_0"}
             exp_annotations:
-              summary: coretemp (platform_coretemp_0) on a has reached its temperature limit
+              summary: mlx5 (pci0000:00_0000:03:00_0) on a has reached its temperature limit
               description: Check the fans, the airflow and the room temperature. Reduce the load until it has cooled.
               runbook_url: /#/alerts/runbook?name=Overheating
 
