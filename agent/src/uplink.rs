@@ -20,14 +20,15 @@
 //! caller takes the result from [`Uplink::renewed`] and calls [`Uplink::reconnect`]. As with any reconnect,
 //! no frame is lost or stored twice.
 //!
-//! Unacknowledged frames are bounded by the ring's slots, and what waits for QUIC by `CHUNK_BYTES`. A
-//! full ring refuses the sampler, which counts the loss.
+//! Unacknowledged frames are bounded by the ring's slots and `HELD_BYTES_MAX`, and what waits for QUIC by
+//! `CHUNK_BYTES`. A full ring refuses the sampler, which counts the loss.
 
 mod batching;
 mod brokers;
 mod fleet;
 mod frames;
 mod health;
+mod held;
 mod management;
 mod replay;
 mod sent_schemas;
@@ -41,6 +42,7 @@ pub use status::UplinkStatus;
 use batching::FrameBatches;
 use brokers::BrokerRotation;
 use fleet::FleetMessages;
+use held::HeldFrames;
 use replay::SpoolReplay;
 use silence::{AwaitedReply, FalseAlarms, SilenceDetector, SilenceLimits};
 use strobe_wire::message::FrameWriter;
@@ -97,6 +99,7 @@ pub struct Uplink {
     schemas_sent: HashSet<SchemaId>,
     frames: FrameWriter,
     batches: FrameBatches,
+    held: HeldFrames,
     /// Frames up to this one are stored at the broker.
     stored_seq: u64,
     /// The host's clocks, for the next greeting.
@@ -171,6 +174,7 @@ impl Uplink {
             schemas_sent: HashSet::new(),
             frames: FrameWriter::default(),
             batches: FrameBatches::default(),
+            held: HeldFrames::default(),
             stored_seq: 0,
             clocks: None,
             spooled: None,
@@ -600,6 +604,7 @@ impl Uplink {
         self.batches.forget_connection();
 
         // The next connection sends everything again that was not acknowledged.
+        self.held.rewind();
         ring.rewind();
     }
 

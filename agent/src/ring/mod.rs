@@ -299,6 +299,11 @@ impl RingReader {
         self.memory.slots.load(Relaxed)
     }
 
+    /// A reader that empties the ring whenever this holds leaves room for every tick of a steady size that fits at all.
+    pub(crate) fn is_half_full(&self) -> bool {
+        self.slots() <= self.occupied() * 2
+    }
+
     /// Returns how many slots were claimed since the start. A change means that somebody has written.
     #[must_use]
     pub fn claimed(&self) -> u64 {

@@ -315,8 +315,11 @@ impl NetworkTurns {
             uplink.show(&mut status);
             status.quiet_ticks += 1;
         }
-        // If QUIC has not taken everything, the other thread has to wait for acknowledgements.
-        uplink.is_keeping_up(now, Duration::MAX) && self.progress == SocketProgress::Idle
+        // If QUIC has not taken everything, the other thread has to wait for acknowledgements. Only that
+        // thread makes room in a filling ring.
+        uplink.is_keeping_up(now, Duration::MAX)
+            && self.progress == SocketProgress::Idle
+            && !network.parts.ring.is_half_full()
     }
 
     /// Reads what has arrived, without blocking. Returns whether everything was read and all is well.

@@ -93,9 +93,9 @@ struct SpoolReadPosition {
 
 /// A frame in memory.
 #[derive(Clone, Debug)]
-struct HeldFrame {
-    header: FrameHeader,
-    bytes: Bytes,
+pub(crate) struct HeldFrame {
+    pub(crate) header: FrameHeader,
+    pub(crate) bytes: Bytes,
 }
 
 impl Spool {
@@ -170,11 +170,10 @@ impl Spool {
         self.complaint.take()
     }
 
-    /// Moves a quarter of the ring's slots here if the ring is half full. No connection may be reading it.
+    /// Moves the ring's frames here if it is half full. No connection may be reading it.
     pub fn spill(&mut self, now: Instant, ring: &mut RingReader, table: &SchemaTableState) {
-        let slots = ring.slots();
-        if slots <= ring.occupied() * 2 {
-            self.keep(ring, table, slots / 4);
+        if ring.is_half_full() {
+            self.keep(ring, table, ring.slots());
             self.flush(now);
         }
     }

@@ -5,21 +5,19 @@
 //!                 └─ the connection ends: spooled
 //! ```
 //!
-//! The ring has room for only seconds, so frames leave it before they are acknowledged. Held frames are newer than those in
-//! the spool and older than those in the ring. When they reach [`HELD_BYTES_MAX`], the ring fills as with a slow broker.
+//! The ring has room for only seconds, so frames leave it before they are acknowledged. When they reach
+//! [`HELD_BYTES_MAX`], the ring fills as with a slow broker.
 
+use super::held::HELD_BYTES_MAX;
 use super::sent_schemas::mark_schema_sent;
 use super::{UnackedFrame, Uplink, UplinkState};
 use crate::ring::RingReader;
 use crate::schemas::SchemaTableState;
-use crate::spool::{self, Spool};
-use bytes::Bytes;
-use std::collections::{BTreeMap, VecDeque};
+use crate::spool::{self, HeldFrame};
 use std::time::{Duration, Instant};
-use strobe_wire::frame::{self, FrameHeader, FrameKind};
-use strobe_wire::ids::SchemaId;
+use strobe_wire::frame::FrameKind;
 
-/// The frames that have left the ring, and are not acknowledged.
+/// The batch that is being made, and when it is sent.
 #[derive(Debug, Default)]
 pub(super) struct FrameBatches {
     /// `None` if every frame is sent at once.
@@ -27,10 +25,6 @@ pub(super) struct FrameBatches {
     /// When the next batch is sent. `None` unless this connection has batches.
     due: Option<Instant>,
     is_stopping: bool,
-    held: VecDeque<BatchedFrame>,
-    held_bytes: usize,
-    /// Those of the held rows. The table may forget them once their rows have left the ring.
-    schemas: BTreeMap<SchemaId, Bytes>,
     /// The messages that wait for the next batch.
     encoded: Vec<u8>,
     /// The last frame in them, and how long the frames are.
@@ -38,26 +32,9 @@ pub(super) struct FrameBatches {
     unsent_bytes: usize,
 }
 
-#[derive(Debug)]
-struct BatchedFrame {
-    seq: u64,
-    bytes: Box<[u8]>,
-}
-
 impl FrameBatches {
     pub(super) fn is_active(&self) -> bool {
         self.due.is_some()
-    }
-
-    pub(super) fn acknowledge(&mut self, seq: u64) {
-        while let Some(frame) = self.held.pop_front_if(|frame| frame.seq <= seq) {
-            self.held_bytes -= frame.bytes.len();
-        }
-        if self.held.is_empty() || self.schemas.len() > SCHEMAS_MAX {
-            let headers = self.held.iter().filter_map(|frame| frame::open(&frame.bytes).ok());
-            let used: Vec<SchemaId> = headers.map(|frame| frame.header.schema).collect();
-            self.schemas.retain(|id, _| used.contains(id));
-        }
     }
 
     pub(super) fn forget_connection(&mut self) {
@@ -77,16 +54,6 @@ impl Uplink {
     /// Sends what is held, and all that follows, at once.
     pub(crate) fn stop_holding(&mut self) {
         self.batches.is_stopping = true;
-    }
-
-    /// Moves the held frames to the spool. Call it only without a session, and before the ring's frames go there.
-    pub(crate) fn spool_held(&mut self, spool: &mut Spool) {
-        let FrameBatches { held, held_bytes, schemas, .. } = &mut self.batches;
-        for frame in held.drain(..) {
-            spool.put_with(&frame.bytes, &|id| schemas.get(&id).cloned());
-        }
-        schemas.clear();
-        *held_bytes = 0;
     }
 
     /// Begins the batches of a session, if they are wanted.
@@ -113,21 +80,14 @@ impl Uplink {
     ) {
         let mut is_urgent = self.batches.is_stopping;
         ring.settle();
-        while self.batches.held_bytes < HELD_BYTES_MAX
-            && let Some(slot) = ring.next()
-        {
-            match frame::open(&slot).map(|frame| frame.header) {
-                // The broker stored this frame, but its acknowledgement was lost with the last connection.
-                Ok(header) if header.seq.0 <= self.stored_seq => {}
-                Ok(header) => {
-                    // Somebody may be waiting for a burst.
-                    is_urgent |= header.kind == FrameKind::Burst;
-                    self.hold(&header, &slot, table);
-                }
-                Err(_) => self.status.unsendable += 1,
-            }
-            let ticket = slot.ticket();
-            ring.release(ticket);
+        self.hold_unread(ring, table);
+
+        // The broker has stored these, but their acknowledgement was lost with the last connection.
+        self.held.acknowledge(self.stored_seq);
+        while let Some(frame) = self.held.take() {
+            // Somebody may be waiting for a burst.
+            is_urgent |= frame.header.kind == FrameKind::Burst;
+            self.add_to_batch(&frame, table);
         }
 
         let batches = &mut self.batches;
@@ -143,26 +103,22 @@ impl Uplink {
         }
     }
 
-    fn hold(&mut self, header: &FrameHeader, bytes: &[u8], table: &SchemaTableState) {
-        let batches = &mut self.batches;
-        batches.held.push_back(BatchedFrame { seq: header.seq.0, bytes: bytes.into() });
-        batches.held_bytes += bytes.len();
+    fn add_to_batch(&mut self, frame: &HeldFrame, table: &SchemaTableState) {
+        let (HeldFrame { header, bytes }, batches) = (frame, &mut self.batches);
         batches.unsent_seq = Some(header.seq.0);
         batches.unsent_bytes += bytes.len();
 
         if matches!(header.kind, FrameKind::Row | FrameKind::Burst) {
             let id = header.schema;
-            let Some(message) = batches.schemas.get(&id).cloned().or_else(|| table.message(id))
-            else {
+            let Some(message) = self.held.schema(id, table) else {
                 // A loss frame takes its place, because the broker never acknowledges frames after a gap.
                 self.status.unsendable += 1;
                 return self.frames.put_batched(&spool::no_schema(header), &mut batches.encoded);
             };
             if mark_schema_sent(&mut self.schemas_sent, id) {
                 self.frames.end_batch(&mut batches.encoded);
-                batches.encoded.extend_from_slice(&self.frames.schema_message(message.clone()));
+                batches.encoded.extend_from_slice(&self.frames.schema_message(message));
             }
-            batches.schemas.insert(id, message);
         }
         self.frames.put_batched(bytes, &mut batches.encoded);
         self.status.frames_sent += 1;
@@ -179,9 +135,5 @@ impl Uplink {
     }
 }
 
-/// A batch is sent early at half of this, which a host with about 2,000 series reaches in a minute.
-const HELD_BYTES_MAX: usize = 2 << 20;
-/// With more, those that no held row needs are dropped.
-const SCHEMAS_MAX: usize = 512;
 /// A tick that comes so much before a batch is due sends it.
 const TICK_JITTER: Duration = Duration::from_millis(50);

@@ -60,18 +60,19 @@ impl Uplink {
         if let Some(ticket) = through {
             ring.release(ticket);
         }
-        self.batches.acknowledge(seq);
+        self.held.acknowledge(seq);
         self.status.acknowledged_seq = self.status.acknowledged_seq.max(seq);
     }
 
-    /// Takes frames from the ring, and queues their messages as one chunk.
+    /// Takes held frames and then those of the ring, and queues their messages as one chunk.
     fn fill(&mut self, now: Instant, ring: &mut RingReader, table: &SchemaTableState) {
         ring.settle();
         let mut chunk = Vec::new();
         while self.chunks.is_empty() && chunk.len() < CHUNK_BYTES {
-            let Some(slot) = ring.next() else { break };
-            let ticket = Some(slot.ticket());
-            let header = frame::open(&slot).map(|frame| frame.header);
+            let held = self.held.take().map(|frame| (frame.bytes, None));
+            let of_ring = || ring.next().map(|slot| (slot.bytes(), Some(slot.ticket())));
+            let Some((bytes, ticket)) = held.or_else(of_ring) else { break };
+            let header = frame::open(&bytes).map(|frame| frame.header);
             let Ok(header) = header else {
                 self.status.unsendable += 1;
 
@@ -80,7 +81,6 @@ impl Uplink {
                 continue;
             };
 
-            let bytes = slot.bytes();
             self.await_acknowledgement(UnackedFrame { seq: header.seq.0, ticket, at: now });
 
             // The broker stored this frame, but its acknowledgement was lost with the last connection.
@@ -91,7 +91,7 @@ impl Uplink {
 
             let has_schema = matches!(header.kind, FrameKind::Row | FrameKind::Burst);
             if has_schema && !self.schemas_sent.contains(&header.schema) {
-                let Some(message) = table.message(header.schema) else {
+                let Some(message) = self.held.schema(header.schema, table) else {
                     // Send a loss frame instead, because the broker never acknowledges frames after a gap.
                     self.status.unsendable += 1;
                     self.frames.put(&spool::no_schema(&header), &mut chunk);

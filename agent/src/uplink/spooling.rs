@@ -4,13 +4,14 @@ use super::{Uplink, UplinkState};
 use crate::ring::RingReader;
 use crate::schemas::SchemaTableState;
 use crate::spool::Spool;
-use std::time::Instant;
+use std::time::{Duration, Instant};
+use strobe_wire::frame;
 use strobe_wire::ids::BootId;
 use strobe_wire::link::QuicLink;
 
 impl Uplink {
-    /// Moves the oldest frames of a filling ring to the spool while no broker is connected. A broker that
-    /// cannot keep up is disconnected, so that this can happen.
+    /// Empties a filling ring: into the spool while no broker is connected, and into memory while one is expected to
+    /// answer soon. A broker that cannot keep up is disconnected.
     pub fn spill(
         &mut self,
         now: Instant,
@@ -26,6 +27,8 @@ impl Uplink {
                 // A connection that is being made is about to send its greeting, which needs the new range.
                 self.note_spooled(spool);
             }
+            // A small ring, or a large tick, fills it within one round trip. That says nothing about the broker.
+            Some(_) if ring.is_half_full() && self.may_hold(now) => self.hold_ring(ring, table),
             // The last quarter is a reserve for the time in which QUIC still holds the frames it was given.
             Some(conn) if ring.slots() * 3 <= ring.occupied() * 4 => {
                 self.hang_up(
@@ -38,6 +41,43 @@ impl Uplink {
             }
             Some(_) => {}
         }
+    }
+
+    /// Moves the held frames to the spool. Call it only without a session, and before the ring's frames go there.
+    pub(crate) fn spool_held(&mut self, spool: &mut Spool) {
+        self.held.move_to(spool);
+    }
+
+    /// Held frames would not outlast a crash, so they may wait only briefly.
+    fn may_hold(&self, now: Instant) -> bool {
+        !self.held.is_full() && self.awaited().is_none_or(|reply| now < reply.since + HOLD_TIME_MAX)
+    }
+
+    /// Moves all frames out of the ring, whether they were sent or not.
+    fn hold_ring(&mut self, ring: &mut RingReader, table: &SchemaTableState) {
+        ring.rewind();
+        while self.hold_next(ring, table) {}
+
+        let sent_seq = self.unacknowledged.iter().map(|sent| sent.seq).max();
+        self.held.mark_taken(sent_seq.unwrap_or(0));
+        self.unacknowledged.iter_mut().for_each(|sent| sent.ticket = None);
+    }
+
+    /// Moves the ring's unread frames out of it, as far as there is room for them.
+    pub(super) fn hold_unread(&mut self, ring: &mut RingReader, table: &SchemaTableState) {
+        while !self.held.is_full() && self.hold_next(ring, table) {}
+    }
+
+    /// Returns whether the ring had another frame.
+    fn hold_next(&mut self, ring: &mut RingReader, table: &SchemaTableState) -> bool {
+        let Some(slot) = ring.next() else { return false };
+        match frame::open(&slot).map(|frame| frame.header) {
+            Ok(header) => self.held.push(header, &slot, table),
+            Err(_) => self.status.unsendable += 1,
+        }
+        let ticket = slot.ticket();
+        ring.release(ticket);
+        true
     }
 
     /// Updates what the next greeting says about the spool.
@@ -63,3 +103,6 @@ impl Uplink {
         self.replay.send(now, link, conn, spool, table);
     }
 }
+
+/// A broker that is well answers long before this, even on a loaded machine.
+const HOLD_TIME_MAX: Duration = Duration::from_secs(5);
