@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 #[derive(Debug, Default)]
 pub(super) struct FstabFile {
     /// `None` without a file, which many systems lack.
-    stamp: Option<FileStamp>,
+    stamp: Option<FstabStamp>,
     pub(super) entries: Vec<FstabEntry>,
 }
 
@@ -25,7 +25,7 @@ pub(super) struct FstabEntry {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-struct FileStamp {
+struct FstabStamp {
     inode: u64,
     changed_s: i64,
     changed_ns: i64,
@@ -36,7 +36,7 @@ impl FstabFile {
     /// a disk that hangs later does not stop the sampler.
     pub(super) fn refresh(&mut self, rootfs: &Path) -> bool {
         let path = rootfs.join("etc/fstab");
-        let stamp = fs::metadata(&path).ok().map(|file| FileStamp {
+        let stamp = fs::metadata(&path).ok().map(|file| FstabStamp {
             inode: file.ino(),
             changed_s: file.ctime(),
             changed_ns: file.ctime_nsec(),
@@ -58,16 +58,14 @@ impl FstabFile {
         };
         true
     }
-
-    pub(super) fn entry(&self, point: &Path) -> Option<&FstabEntry> {
-        self.entries.iter().find(|entry| entry.point == point)
-    }
 }
 
 impl FstabEntry {
     /// A bind mount inherits from its source, and whoever mounts a `noauto` entry decides for it.
     pub(super) fn wants_writable(&self) -> bool {
-        !self.has_any(&["ro", "bind", "rbind", "noauto"])
+        let mut options = self.options.split(|byte| *byte == b',');
+        let last_mode = options.rfind(|option| matches!(*option, b"ro" | b"rw"));
+        last_mode != Some(b"ro") && !self.has_any(&["bind", "rbind", "noauto"])
     }
 
     /// Returns whether it has to be mounted at all times.

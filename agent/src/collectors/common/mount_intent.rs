@@ -41,6 +41,14 @@ pub(crate) struct MountPoints<'a> {
     pub(crate) remote: HashSet<&'a Path>,
 }
 
+/// A line of mountinfo.
+struct ListedMount<'a> {
+    point: PathBuf,
+    is_on_device: bool,
+    is_ro: bool,
+    superblock: &'a [u8],
+}
+
 impl MountIntent {
     pub(crate) fn new(roots: &FileRoots) -> Self {
         let fstab = FstabFile::default();
@@ -75,41 +83,39 @@ impl MountIntent {
     }
 
     fn causes_in(&self, mountinfo: &[u8]) -> HashMap<PathBuf, ReadOnlyCause> {
-        let mut causes = HashMap::new();
-        for line in lines(mountinfo) {
-            // proc(5): the 5th and 6th fields are the mount's, and the last has the options of its superblock.
-            let fields = Vec::from_iter(line.split(|byte| *byte == b' '));
-            let [_, _, _, _, point, own, .., shared] = fields[..] else { continue };
-            let point = path_of(point);
-            let point = Path::new("/").join(point.strip_prefix(&self.rootfs).unwrap_or(&point));
+        let mounts = Vec::from_iter(lines(mountinfo).filter_map(|line| self.listed_mount(line)));
+        let remote =
+            mounts.iter().filter(|mount| !mount.is_on_device && mount.point.parent().is_some());
+        let remote = HashSet::from_iter(remote.map(|mount| &*mount.point));
 
+        // The kernel lists a mount point with its links resolved.
+        let entries = self.fstab.entries.iter();
+        let entries = HashMap::<_, _>::from_iter(
+            entries.map(|entry| (self.resolve(&entry.point, &remote), entry)),
+        );
+
+        let mut causes = HashMap::new();
+        for mount in &mounts {
             // A later mount covers an earlier one.
-            match self.cause_of(&point, has_option(own, "ro"), shared) {
-                Some(cause) => causes.insert(point, cause),
-                None => causes.remove(&point),
+            match mount.cause(entries.get(&mount.point).copied()) {
+                Some(cause) => causes.insert(mount.point.clone(), cause),
+                None => causes.remove(&mount.point),
             };
         }
         causes
     }
 
-    fn cause_of(
-        &self,
-        point: &Path,
-        is_mount_ro: bool,
-        superblock: &[u8],
-    ) -> Option<ReadOnlyCause> {
-        let entry = self.fstab.entry(point);
-        let wants_writable = entry.is_some_and(FstabEntry::wants_writable);
-        if has_option(superblock, "emergency_ro")
-            || has_option(superblock, "ro") && (!is_mount_ro || wants_writable)
-        {
-            return Some(ReadOnlyCause::Unexpected);
-        }
-
-        // The root is mounted read-only at first, needs no entry, and stays so after a failed check.
-        let may_have_failed_check = entry.is_none() && point.parent().is_none();
-        (is_mount_ro && !wants_writable && !may_have_failed_check)
-            .then_some(ReadOnlyCause::Intended)
+    fn listed_mount<'a>(&self, line: &'a [u8]) -> Option<ListedMount<'a>> {
+        // proc(5): the 5th and 6th fields are the mount's, and the last has the options of its superblock.
+        let fields = Vec::from_iter(line.split(|byte| *byte == b' '));
+        let [_, _, _, _, point, own, .., source, superblock] = fields[..] else { return None };
+        let point = path_of(point);
+        Some(ListedMount {
+            point: Path::new("/").join(point.strip_prefix(&self.rootfs).unwrap_or(&point)),
+            is_on_device: source.starts_with(b"/dev/"),
+            is_ro: has_option(own, "ro"),
+            superblock,
+        })
     }
 
     /// Follows symbolic links as the host would, but never into a remote file system.
@@ -137,6 +143,21 @@ impl MountIntent {
             }
         }
         resolved.join(rest)
+    }
+}
+
+impl ListedMount<'_> {
+    fn cause(&self, entry: Option<&FstabEntry>) -> Option<ReadOnlyCause> {
+        let wants_writable = entry.is_some_and(FstabEntry::wants_writable);
+        if has_option(self.superblock, "emergency_ro")
+            || has_option(self.superblock, "ro") && (!self.is_ro || wants_writable)
+        {
+            return Some(ReadOnlyCause::Unexpected);
+        }
+
+        // The root is mounted read-only at first, needs no entry, and stays so after a failed check.
+        let may_have_failed_check = entry.is_none() && self.point.parent().is_none();
+        (self.is_ro && !wants_writable && !may_have_failed_check).then_some(ReadOnlyCause::Intended)
     }
 }
 
@@ -170,6 +191,7 @@ mod tests {
             ("UUID=1 /my\\040data ext4 errors=remount-ro 0 1\n", Unexpected),
             ("  UUID=1\t/my\\040data/\text4\tdefaults\r\n", Unexpected),
             ("UUID=1 /my\\040data ext4", Unexpected),
+            ("UUID=1 /my\\040data ext4 ro,rw", Unexpected),
             ("UUID=1 /my\\040data ext4 noatime,ro 0 1\n", Intended),
             ("UUID=1 /my\\040data ext4 noauto 0 1\n", Intended),
             ("#UUID=1 /my\\040data ext4 defaults 0 1\n", Intended),
@@ -193,6 +215,16 @@ mod tests {
     fn a_root_is_read_only_by_intent_only_if_fstab_says_so() {
         assert_eq!(cause_at("/", "ro", "ro", ""), None);
         assert_eq!(cause_at("/", "ro", "ro", "/dev/a / ext4 ro"), Some(Intended));
+    }
+
+    #[test]
+    fn an_entry_counts_for_the_mount_that_its_link_leads_to() {
+        let root = tempfile::tempdir().unwrap();
+        std::os::unix::fs::symlink("real", root.path().join("link")).unwrap();
+        let mut intent = intent(root.path());
+        intent.fstab.entries = parse(b"/dev/a /link ext4 defaults");
+        let causes = intent.causes_in(b"30 1 8:1 / /real ro - ext4 /dev/a ro\n");
+        assert_eq!(causes.get(Path::new("/real")), Some(&Unexpected));
     }
 
     #[test]
