@@ -89,7 +89,7 @@ impl RetentionPass {
         // With a Redis, which has the history, a removal loses nothing that a rollup would save.
         let may_wait = !self.are_rollups_failing
             && shared.redis_history.get().is_none()
-            && super::rewrite::has_room_to_copy(shared, 0).unwrap_or(false);
+            && super::rewrite::has_room_to_copy(shared, 0)?;
 
         // What a burst has added beyond the WAL's share is being sealed, and will take far less room then.
         let wal_bytes = match may_wait {

@@ -128,8 +128,13 @@ fn begin(shared: &StoreState, now_ms: i64) -> Result<RewriteProgress, StoreError
 
 /// Returns whether so many more bytes leave the room that ingest needs.
 pub(super) fn has_room_to_copy(shared: &StoreState, bytes: u64) -> Result<bool, StoreError> {
+    Ok(room_to_copy_bytes(shared)?.is_some_and(|room| bytes <= room))
+}
+
+/// Returns how large a copy may be, or `None` if the disk is already below the space that copies leave free.
+pub(super) fn room_to_copy_bytes(shared: &StoreState) -> Result<Option<u64>, StoreError> {
     let config = shared.config();
-    Ok(free_bytes(&config.dir)? >= config.free_bytes_min.saturating_mul(2).saturating_add(bytes))
+    Ok(free_bytes(&config.dir)?.checked_sub(config.free_bytes_min.saturating_mul(2)))
 }
 
 impl RewriteJob {

@@ -7,7 +7,7 @@ use super::cap_plan::{CapPlanner, FileCut, last_boundary_within};
 use super::horizon::RetentionHorizon;
 use super::level::{HOURS, MINUTES};
 use super::retention::{RetentionSweep, is_base_of_late_rows, is_last_record, oldest_sample_ms};
-use super::rewrite::has_room_to_copy;
+use super::rewrite::room_to_copy_bytes;
 use super::spare::are_minutes_wasteful;
 use crate::segment::Segment;
 use crate::{StoreError, TimeRange};
@@ -25,7 +25,7 @@ impl RetentionSweep<'_> {
         }
 
         let mut has_pending = false;
-        for cut in self.plan_cuts() {
+        for cut in self.plan_cuts()? {
             has_pending |= !self.make_cut(&cut)?;
         }
         if has_pending {
@@ -43,18 +43,21 @@ impl RetentionSweep<'_> {
         Ok(())
     }
 
-    fn plan_cuts(&self) -> Vec<FileCut> {
+    fn plan_cuts(&self) -> Result<Vec<FileCut>, StoreError> {
         let (shared, segments) = (self.shared, self.shared.segments());
         let minutes = Vec::from_iter(segments.iter().filter(|it| it.step_ms == MINUTES.step_ms));
         let are_minutes_wasteful = self.limits.may_lack_minutes(shared)
             && !minutes.is_empty()
             && are_minutes_wasteful(&minutes, &segments, shared.horizon());
 
+        // Without room for a copy a file goes whole, so an error must not count as a full disk.
+        let room_bytes = room_to_copy_bytes(shared)?;
+
         // Redis knows blocks by the numbers of their segments.
         let can_rewrite = |segment: &Segment| {
             shared.redis_history.get().is_none()
                 && segment.is_rewritable(self.pass.now_ms)
-                && has_room_to_copy(shared, segment.bytes).unwrap_or(false)
+                && room_bytes.is_some_and(|room| segment.bytes <= room)
         };
         let planner = CapPlanner {
             segments: &segments,
@@ -64,7 +67,7 @@ impl RetentionSweep<'_> {
             are_minutes_wasteful,
             can_rewrite: &can_rewrite,
         };
-        planner.plan(self.bytes - self.limits.config.bytes_max)
+        Ok(planner.plan(self.bytes - self.limits.config.bytes_max))
     }
 
     /// Returns whether the space is free now.
