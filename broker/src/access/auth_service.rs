@@ -1,6 +1,6 @@
 //! Says who a request is from, out of this broker's copy of the accounts and sessions. A request waits for no disk,
-//! no other broker and no control plane, so a broker that is cut off lets in the same people as before. The exception
-//! is the start of a broker in a cluster, which first catches up with what it has missed.
+//! no other broker and no control plane, so a broker that is cut off lets in the same people as before. A broker of a
+//! cluster does catch up with what it has missed at its start, and before it refuses a key as unknown.
 //!
 //! `generation` counts the changes that may take rights away. It is raised with `Release` after the change, and read
 //! with `Acquire` before credentials are checked: if it is the same later, the check still holds.
@@ -13,10 +13,11 @@ use super::jwt::TokenSigner;
 use super::password::PasswordHasher;
 use super::session::SessionBook;
 use super::settings::{ADDRESS_RATE_KEY, AuthSettings, KEY_RATE_KEY, USER_RATE_KEY};
+use super::unknown_keys::UnknownKeys;
 use crate::cluster::run::PlaneHandle;
 use crate::http::account::AccountGrant;
 use crate::http::error::ServiceError;
-use crate::http::proof::SessionKey;
+use crate::http::proof::{CredentialError, SessionKey};
 use crate::http::rate::{RateTable, client_network};
 use crate::http::requester::Requester;
 use crate::system::clock::{monotonic, wall_ms};
@@ -37,6 +38,7 @@ pub(crate) struct AuthService {
     pub(crate) catch_up: CatchUpGate,
     pub(super) hasher: PasswordHasher,
     plane: Arc<PlaneHandle>,
+    unknown_keys: UnknownKeys,
     state: RwLock<AuthState>,
     /// Held for a whole refresh, so that an older state never replaces a newer one.
     marks: Mutex<AuthMarks>,
@@ -76,6 +78,7 @@ impl AuthService {
             catch_up: CatchUpGate::default(),
             hasher: PasswordHasher::default(),
             plane,
+            unknown_keys: UnknownKeys::default(),
             state: RwLock::new(state),
             marks: Mutex::default(),
             generation: AtomicU64::new(0),
@@ -111,6 +114,37 @@ impl AuthService {
         let generation = self.generation.load(Ordering::Acquire);
         let outcome = self.state().identify(requester.origin(), wall_ms());
         requester.checked(outcome, generation)
+    }
+
+    /// Like [`Self::authenticate`], but fails with 503 if a key is unknown here and the cluster cannot be asked.
+    pub(crate) fn authenticate_with_cluster(
+        &self,
+        requester: &Requester,
+    ) -> Result<Requester, ServiceError> {
+        let is_unknown =
+            |checked: &Requester| checked.problem() == Some(CredentialError::UnknownKey);
+        let authorization = &requester.origin().authorization;
+        let checked = self.authenticate(requester);
+        if !is_unknown(&checked)
+            || self.unknown_keys.is_invalid(authorization)
+            || !self.plane.is_clustered()
+        {
+            return Ok(checked);
+        }
+
+        let attempt = || self.plane.try_to_catch_up(KEY_WAIT_MAX) && self.refresh().is_ok();
+        if !self.unknown_keys.catch_up(attempt) {
+            return Err(ServiceError::unavailable(
+                "this broker does not know this API key, and cannot reach its cluster to ask whether it is new; \
+                 try again",
+            ));
+        }
+
+        let checked = self.authenticate(requester);
+        if is_unknown(&checked) {
+            self.unknown_keys.note_invalid(authorization);
+        }
+        Ok(checked)
     }
 
     /// Whether a requester still has the rights that [`Self::authenticate`] gave it.
@@ -269,6 +303,8 @@ pub(super) fn random_bytes<const N: usize>() -> Result<[u8; N], ServiceError> {
 
 /// Longer than a broker looks for a quorum, and shorter than the 30 s that Prometheus waits for a remote write.
 const CATCH_UP_WAIT_MAX: Duration = Duration::from_secs(20);
+/// An election fits into this.
+const KEY_WAIT_MAX: Duration = Duration::from_secs(3);
 const SESSION: &str = "session";
 const SETUP: &str = "first administrator";
 const SETUP_LIFETIME_S: i64 = 86_400;

@@ -23,6 +23,7 @@ pub(crate) mod session;
 pub(crate) mod session_report_service;
 pub(crate) mod settings;
 pub(crate) mod sign_in_service;
+mod unknown_keys;
 
 pub(crate) use routes::table::routes;
 pub(crate) use run::start;

@@ -2,6 +2,7 @@
 //! writes the audit log. There is one function for each door, and they differ only in who the requester is.
 
 use super::audit_trail::{self, AuditedCall};
+use super::dashboard::GRANT_PATH;
 use super::forward::{self, ForwardedRequest};
 use super::permission;
 use super::services::{ROUTES, Services};
@@ -32,7 +33,17 @@ pub(crate) fn answer_http(
 ) -> HttpAnswer {
     let with_password = influx::requester_with_password(request, requester);
     let requester = with_password.as_ref().unwrap_or(requester);
-    dispatch(services, request, &services.access.auth.authenticate(requester), caller)
+
+    // An open stream asks this on the network loop, and must end as soon as its key is revoked.
+    let auth = &services.access.auth;
+    let checked = match request.path == GRANT_PATH {
+        true => Ok(auth.authenticate(requester)),
+        false => auth.authenticate_with_cluster(requester),
+    };
+    match checked {
+        Ok(requester) => dispatch(services, request, &requester, caller),
+        Err(why) => response::error(why.status, why.kind, &why.message).into(),
+    }
 }
 
 /// Answers the user of this machine who has connected to the operator's socket.

@@ -190,11 +190,10 @@ impl PlaneHandle {
     }
 
     /// Waits until a quorum has confirmed that this broker is up to date, but no longer than `patience`.
-    pub(crate) fn try_to_catch_up(&self, patience: Duration) {
-        drop(
-            self.submit_visitor(|_| (), |look| PlaneRequest::Read(Box::new(look)))
-                .map(|done| done.recv_timeout(patience)),
-        );
+    /// Returns whether one has.
+    pub(crate) fn try_to_catch_up(&self, patience: Duration) -> bool {
+        self.submit_visitor(|_| (), |look| PlaneRequest::Read(Box::new(look)))
+            .is_ok_and(|done| done.recv_timeout(patience).is_ok())
     }
 
     /// Returns the versions of the fleet's configuration as this broker knows them.

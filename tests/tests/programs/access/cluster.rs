@@ -62,6 +62,32 @@ fn every_broker_lets_in_the_same_people_even_while_it_is_cut_off() {
 }
 
 #[test]
+fn a_key_is_refused_only_once_the_cluster_has_confirmed_that_it_is_unknown() {
+    let mut all = TestStrobe::start_cluster("new-keys", &[]);
+    let query = "/api/v1/query?query=1";
+    let verdict =
+        |client: &HttpClient| repeat(|| client.get(query), |answer| answer.status != 503).status;
+
+    // The broker is asked before it has had the time to read its copy again.
+    let mut key = String::new();
+    for number in 0..6 {
+        key = all[number % 2].create_key(&format!("key-{number}"), "viewer", "");
+        assert_eq!(verdict(&all[2].with_key(&key)), 200);
+    }
+
+    let with_ending =
+        |ending: &str| all[2].with_key(&format!("{}{ending}", key.split_at(key.len() - 8).0));
+    let (invalid, unheard_of) = (with_ending("00000000"), with_ending("11111111"));
+    assert_eq!(verdict(&invalid), 401);
+    all[..2].iter_mut().for_each(|strobe| strobe.broker.kill());
+    let known = all[2].with_key(&key);
+    assert_eq!(
+        [known, invalid, unheard_of].map(|client| client.get(query).status),
+        [200, 401, 503]
+    );
+}
+
+#[test]
 fn a_founder_keeps_its_accounts_and_no_change_stops_an_older_member() {
     let mut founder = TestStrobe::start("founder", &[]);
     founder.add_user("reader", "viewer", "");
