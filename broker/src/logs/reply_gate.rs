@@ -39,6 +39,7 @@ pub(crate) struct HeldLogReply {
 pub(crate) struct OverdueLogReplies {
     pub(crate) replies: Vec<HeldLogReply>,
     pub(crate) why: String,
+    pub(crate) is_for_peer: bool,
 }
 
 impl LogReplyGate {
@@ -93,7 +94,11 @@ impl LogReplyGate {
                 trouble.unwrap_or("Redis is still catching up")
             ),
         };
-        OverdueLogReplies { replies: state.held.drain(..count).collect(), why }
+        OverdueLogReplies {
+            replies: state.held.drain(..count).collect(),
+            why,
+            is_for_peer: self.is_for_peer,
+        }
     }
 
     pub(crate) fn take_all(&self) -> VecDeque<HeldLogReply> {

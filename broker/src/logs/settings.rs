@@ -19,6 +19,9 @@ pub(crate) struct LogSettings {
     pub(crate) analysis: AnalysisSettings,
 }
 
+/// Logs stop at so many times `broker.free_min`, so that a log storm cannot take the space that metrics need.
+pub(crate) const FREE_MIN_FACTOR: u64 = 2;
+
 impl LogSettings {
     pub(crate) fn of(settings: &Settings) -> Result<Self, SettingsError> {
         let metrics_free_bytes = settings.parse("broker.free_min", size_bytes)?;
@@ -26,8 +29,7 @@ impl LogSettings {
             retention_ms: settings.parse("broker.logs.retention", parse_retention)?,
             bytes_max: settings
                 .parse("broker.logs.size_max", |text| size_within(text, 16 << 20, u64::MAX))?,
-            // Logs stop first, so that a log storm cannot take the space that metrics need.
-            free_bytes_min: metrics_free_bytes.saturating_mul(2),
+            free_bytes_min: metrics_free_bytes.saturating_mul(FREE_MIN_FACTOR),
             retention_rules: settings.parse_list("broker.logs.retention_rules", parse_rules)?,
             streams_max: settings.parse("broker.logs.streams_max", parse_count)?,
         };

@@ -3,7 +3,11 @@
 //! ```text
 //!  Ample ◄── free space ──► Tight ── refuses for 20 s ──► Full ── stores, with room, for a minute ──► Ample
 //! ```
+//!
+//! Logs need more free space than samples. Their floor counts from the first refused line on, so a cluster without logs
+//! is judged by that of samples alone.
 
+use crate::logs::settings::FREE_MIN_FACTOR;
 use strobe_cluster::StorageRoom;
 
 /// The history from which a broker's room follows.
@@ -12,6 +16,7 @@ pub(super) struct RoomWatch {
     /// Time in which writes were refused. It runs out slowly, so a disk that hovers at its limit adds up too.
     refused_ms: u64,
     is_full: bool,
+    needs_room_for_logs: bool,
     /// For how long it has been storing with room to spare.
     sound_ms: u64,
     /// How often it has become full since it was last sound for long. A failing disk looks sound while it is idle.
@@ -23,17 +28,26 @@ pub(super) struct RoomWatch {
 pub(super) struct DiskObservation {
     pub(super) elapsed_ms: u64,
     pub(super) is_storing: bool,
+    pub(super) has_refused_logs: bool,
     pub(super) free_bytes: u64,
     pub(super) free_bytes_min: u64,
 }
 
 impl RoomWatch {
     pub(super) fn observe(&mut self, disk: DiskObservation) -> StorageRoom {
-        let margin_bytes = (disk.free_bytes_min / 2).min(MARGIN_BYTES_MAX);
-        let has_room = disk.free_bytes >= disk.free_bytes_min.saturating_add(margin_bytes);
-        let is_sound = disk.is_storing && has_room;
+        self.needs_room_for_logs |= disk.has_refused_logs;
+        let factor = if self.needs_room_for_logs { FREE_MIN_FACTOR } else { 1 };
+        let floor_bytes = disk.free_bytes_min.saturating_mul(factor);
+
+        // Senders pause between their attempts, and the next line would be refused all the same.
+        let refuses_logs =
+            disk.has_refused_logs || self.needs_room_for_logs && disk.free_bytes <= floor_bytes;
+        let is_storing = disk.is_storing && !refuses_logs;
+
+        let margin_bytes = (floor_bytes / 2).min(MARGIN_BYTES_MAX);
+        let is_sound = is_storing && disk.free_bytes >= floor_bytes.saturating_add(margin_bytes);
         self.sound_ms = if is_sound { self.sound_ms + disk.elapsed_ms } else { 0 };
-        self.refused_ms = match disk.is_storing {
+        self.refused_ms = match is_storing {
             true => self.refused_ms.saturating_sub(disk.elapsed_ms / FORGIVING_SLOWDOWN),
             false => self.refused_ms + disk.elapsed_ms,
         };
@@ -44,7 +58,7 @@ impl RoomWatch {
         }
         self.is_full |= self.refused_ms >= REFUSAL_MS_MAX;
         if self.sound_ms >= FORGETTING_MS {
-            self.relapses = 0;
+            (self.relapses, self.needs_room_for_logs) = (0, false);
         }
 
         match (self.is_full, is_sound) {
@@ -69,10 +83,29 @@ mod tests {
     use super::*;
 
     fn run(watch: &mut RoomWatch, seconds: u64, free_bytes: u64) -> StorageRoom {
-        let is_storing = free_bytes >= 100;
-        let disk =
-            DiskObservation { elapsed_ms: 1000, is_storing, free_bytes, free_bytes_min: 100 };
-        (0..seconds).map(|_| watch.observe(disk)).last().unwrap()
+        (0..seconds).map(|_| watch.observe(second_with(free_bytes))).last().unwrap()
+    }
+
+    fn second_with(free_bytes: u64) -> DiskObservation {
+        DiskObservation {
+            elapsed_ms: 1000,
+            is_storing: free_bytes >= 100,
+            has_refused_logs: false,
+            free_bytes,
+            free_bytes_min: 100,
+        }
+    }
+
+    #[test]
+    fn the_floor_of_logs_counts_once_a_line_was_refused() {
+        let watch = &mut RoomWatch::default();
+        assert_eq!(run(watch, 900, 160), Ample);
+        watch.observe(DiskObservation { has_refused_logs: true, ..second_with(160) });
+        for (seconds, free_bytes, wanted) in
+            [(18, 160, Tight), (1, 160, Full), (900, 299, Full), (59, 300, Full), (1, 300, Ample)]
+        {
+            assert_eq!(run(watch, seconds, free_bytes), wanted);
+        }
     }
 
     #[test]

@@ -15,6 +15,8 @@ pub(crate) struct DiskHealth {
     pub(crate) plane: StallWatch,
     /// Whether the last commit has failed. Relaxed: it carries nothing else.
     is_refusing: AtomicBool,
+    /// Whether a commit of logs has failed since the last look. Relaxed too.
+    has_refused_logs: AtomicBool,
     room: Mutex<StorageRoom>,
 }
 
@@ -30,6 +32,15 @@ impl DiskHealth {
 
     pub(crate) fn set_refusing(&self, is_refusing: bool) {
         self.is_refusing.store(is_refusing, Ordering::Relaxed);
+    }
+
+    pub(crate) fn note_refused_logs(&self) {
+        self.has_refused_logs.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns whether logs were refused since the last call.
+    pub(crate) fn take_refused_logs(&self) -> bool {
+        self.has_refused_logs.swap(false, Ordering::Relaxed)
     }
 
     /// Returns what this broker tells the leader of its cluster.

@@ -3,8 +3,10 @@
 use super::counts::LogIngestEvent;
 use super::queue::{LogIngest, LogJob, LogPayload, LogReply};
 use super::writer::LogWriteLoop;
+use crate::logs::reply_gate::LogReplyGate;
 use crate::logs::settings::LogSettings;
 use std::ops::ControlFlow;
+use std::sync::Arc;
 use std::sync::mpsc::channel;
 use strobe_formats::log_push::PushedStream;
 use strobe_log_store::{LogStore, LogStoreConfig};
@@ -220,4 +222,20 @@ fn a_push_that_must_be_repeated_stores_no_entry_without_a_key() {
         assert!(matches!(reply, LogReply::Retry(_)), "{reply:?}");
     }
     assert_eq!(rig.stored(), ["keyed: 0 unknown service_name=s"]);
+}
+
+#[test]
+fn a_missing_copy_counts_as_a_refusal_only_once_it_lasts() {
+    let mut rig = WriterRig::new(10);
+    let gate = Arc::new(LogReplyGate::for_peer());
+    rig.writer.wait_for_peer(Arc::default(), Arc::clone(&gate));
+    gate.set_trouble("this broker has no partner yet".to_owned());
+
+    for (second, deferred) in [(0, 0), (30, 0), (600, 0), (630, 0), (660, 1), (690, 2)] {
+        let held_ns = NOW_NS + second * 1_000_000_000;
+        gate.hold(Box::new(|reply| assert!(matches!(reply, LogReply::Retry(_)))), held_ns);
+        rig.writer.on_tick(held_ns + 1_000_000_000);
+        assert_eq!(gate.held_count(), 0);
+        assert_eq!(rig.ingest.counts().total(LogIngestEvent::Deferred), deferred, "at {second} s");
+    }
 }

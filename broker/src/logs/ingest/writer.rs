@@ -11,6 +11,7 @@ use crate::logs::redis::gated_writer::GatedLogWriter;
 use crate::logs::reply_gate::LogReplyGate;
 use crate::logs::settings::LogSettings;
 use crate::storage::copy_gate::CopyGate;
+use crate::system::soundness::Soundness;
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -27,6 +28,8 @@ pub(crate) struct LogWriteLoop {
     /// For the batches of agents that do not run the fleet's pipelines themselves.
     pub(crate) pipelines: Option<Arc<LogPipelines>>,
     pub(crate) labeler: Option<RunLabeler>,
+    /// Is told when a commit fails, so that a cluster can move the shards.
+    pub(crate) soundness: Soundness,
     demotion: LabelDemotion,
     has_passed_stream_limit: bool,
     client_sources: ClientSourceQuota,
@@ -36,6 +39,8 @@ pub(crate) struct LogWriteLoop {
     group_bytes: usize,
     /// The last failure that was logged, so that one that lasts is logged once.
     logged: Option<String>,
+    /// From when to when replies have kept waiting in vain for the copy on another broker.
+    late_copies_ns: Option<RangeInclusive<i64>>,
 }
 
 /// Adds labels from a feature above this one to an agent's run.
@@ -55,10 +60,12 @@ impl LogWriteLoop {
 
             pipelines: None,
             labeler: None,
+            soundness: Soundness::default(),
             decompressor: zstd::zstd_safe::DCtx::create(),
             decompressed: Vec::new(),
             group_bytes: 0,
             logged: None,
+            late_copies_ns: None,
         }
     }
 
@@ -107,6 +114,9 @@ impl LogWriteLoop {
         }
 
         let mut committed = self.writer.commit();
+        if committed.is_err() {
+            self.soundness.disk().note_refused_logs();
+        }
         if wants_seal {
             committed = committed.and_then(|()| self.writer.seal_now());
         }
@@ -131,9 +141,13 @@ impl LogWriteLoop {
     /// Answers the jobs that have waited too long for a copy, advances the store's time, and lets it seal.
     pub(crate) fn on_tick(&mut self, now_ns: i64) {
         for overdue in self.writer.take_overdue(now_ns) {
+            // A broker that joins, or changes its partner, lacks a copy for a moment. Its lines are stored all the same.
+            let is_routine = overdue.is_for_peer && self.note_late_copy(now_ns) < COPY_GRACE_NS;
             for held in overdue.replies {
                 let outcome = LogReply::Retry(overdue.why.clone());
-                self.report(&outcome);
+                if !is_routine {
+                    self.report(&outcome);
+                }
                 (held.reply)(outcome);
             }
         }
@@ -141,6 +155,14 @@ impl LogWriteLoop {
         if let Err(why) = self.writer.on_tick(now_ns) {
             self.log_once(&why.to_string());
         }
+    }
+
+    /// Returns for how long copies have been late.
+    fn note_late_copy(&mut self, now_ns: i64) -> i64 {
+        let ongoing = self.late_copies_ns.take().filter(|span| now_ns < span.end() + COPY_GRACE_NS);
+        let since_ns = ongoing.map_or(now_ns, |span| *span.start());
+        self.late_copies_ns = Some(since_ns..=now_ns);
+        now_ns - since_ns
     }
 
     fn append(&mut self, payload: LogPayload, now_ns: i64) -> Result<(), LogReply> {
@@ -392,6 +414,7 @@ fn failure(error: LogStoreError) -> LogReply {
     }
 }
 
+const COPY_GRACE_NS: i64 = 60_000_000_000;
 const GROUP_BYTES_MAX: usize = 2 << 20;
 const GROUP_JOBS_MAX: usize = 4096;
 /// A large run of a client is stored in runs of about this size, each of which fits a WAL record.

@@ -32,6 +32,7 @@ fn look(parts: &BrokerParts, watch: &mut RoomWatch, elapsed_ms: u64) {
     let room = watch.observe(DiskObservation {
         elapsed_ms,
         is_storing,
+        has_refused_logs: disk.take_refused_logs(),
         free_bytes: free_bytes.flatten().unwrap_or(0),
         free_bytes_min: parts.settings.hot().free_bytes_min,
     });
