@@ -19,6 +19,7 @@ pub(crate) mod host_record;
 pub(crate) mod join_terms;
 pub(crate) mod join_version;
 pub(crate) mod keys;
+pub(crate) mod links;
 mod peer_names;
 mod plane;
 mod report;

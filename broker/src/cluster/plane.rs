@@ -20,6 +20,7 @@ use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
 use std::time::{Duration, Instant};
 use strobe_cluster::kinds::members::{self, MemberStage};
+use strobe_cluster::kinds::shards::ShardOwnership;
 use strobe_cluster::kinds::{EncodedCommand, hosts, placement, revocations, rollouts, versions};
 use strobe_cluster::{
     ClusterNode, CommandId, NodeConfig, NodeError, NodeEvent, NodeIdentity, NodeOutput, NodeRole,
@@ -39,6 +40,8 @@ pub struct ControlPlane {
     events: VecDeque<PlaneEvent>,
     /// The mark of the members and owners that `map` was built from. `None` forces a rebuild.
     placement_mark: Option<[u128; 2]>,
+    /// The owners in `map` that only a peer has told of, because the leader cannot reach this broker.
+    later_owners: Vec<ShardOwnership>,
     /// The mark of the revocations that the network loop knows.
     revocations_mark: Option<u128>,
     /// The mark of the configuration versions that it knows.
@@ -160,6 +163,7 @@ impl ControlPlane {
             hosts: BTreeMap::new(),
             events: VecDeque::new(),
             placement_mark: None,
+            later_owners: Vec::new(),
             revocations_mark: None,
             versions_mark: None,
             watchdog: TrialWatchdog::default(),
@@ -421,13 +425,17 @@ impl ControlPlane {
         }
 
         let placed = placement(self.node.state());
-        if self.placement_mark.replace(placed) != Some(placed) {
+        let later_owners = self.node.later_owners();
+        if self.placement_mark.replace(placed) != Some(placed) || self.later_owners != later_owners
+        {
+            self.later_owners = later_owners;
             self.publish_map();
         }
     }
 
     fn publish_map(&mut self) {
         let mut map = ShardMap::of(self.identity.broker, self.node.state());
+        map.set_owners(&self.later_owners);
 
         self.names.set(&map);
         map.peers = self.names.addresses().collect();

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use strobe_cluster::AgreedState;
 use strobe_cluster::kinds::members::{self, MemberStage};
-use strobe_cluster::kinds::shards;
+use strobe_cluster::kinds::shards::{self, ShardOwnership};
 use strobe_store::redis::ShardAssignment;
 pub use strobe_store::redis::ShardOwner;
 use strobe_wire::ids::HostId;
@@ -36,6 +36,15 @@ impl ShardMap {
         let current = current.into_iter().filter(|member| member.stage() != MemberStage::Left);
         let addresses = current.map(|member| (member.id, member.address)).collect();
         Self { me, owners: Shard::all().map(owner).collect(), addresses, peers: Vec::new() }
+    }
+
+    /// Replaces the owners of these shards.
+    pub(super) fn set_owners(&mut self, later: &[ShardOwnership]) {
+        for ShardOwnership { shard, epoch, owner } in later {
+            if let Some(entry) = self.owners.get_mut(*shard as usize) {
+                *entry = Some(ShardOwner { broker: *owner, epoch: *epoch });
+            }
+        }
     }
 
     /// Drops all owners, for when they may be outdated.

@@ -3,6 +3,7 @@
 use super::copy_findings::of_copies;
 use super::scaling::ScalingProposal;
 use super::vitals::{BrokerVitals, ReportedFault, VitalsReport};
+use crate::cluster::links::broken_links;
 use crate::cluster::{ClusterReport, MemberReport};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -102,6 +103,14 @@ pub(crate) fn of_reports(
         of_stored_data(&format!("broker {id}"), answer, &mut found);
     }
 
+    for (one, other) in broken_links(&answers.iter().map(|(&id, it)| (id, &it.links)).collect()) {
+        let why = format!(
+            "brokers {one} and {other} both run, but the link between them is broken: allow UDP between their \
+             addresses in both directions"
+        );
+        push_bad(&mut found, LINK_BROKEN, &why);
+    }
+
     // If no broker sends, that is meant, and the list of alerts says so.
     let with_setting =
         |sends| answers.iter().filter(move |(_, answer)| answer.sends_notifications == Some(sends));
@@ -125,7 +134,7 @@ pub(crate) fn of_stored_data(name: &str, report: &VitalsReport, found: &mut Vec<
     if report.is_short_of_room && report.vitals.storing {
         let why = format!(
             "{name} has been refusing writes, and takes no shards until it has had half as much again as \
-             broker.free_min free for a while"
+             broker.free_min free for a while, or twice that if it has refused logs"
         );
         push_bad(found, STORE_REFUSES, &why);
     }
@@ -369,6 +378,7 @@ const STALLED: &str = "control-plane-stalled";
 const NOT_A_MEMBER: &str = "not-a-member";
 const NO_LEADER: &str = "no-leader";
 pub(crate) const BROKER_DOWN: &str = "broker-down";
+const LINK_BROKEN: &str = "link-broken";
 const BROKER_MUTE: &str = "broker-mute";
 pub(crate) const NO_OWNER: &str = "shards-without-owner";
 const CATCHING_UP: &str = "catching-up";

@@ -9,6 +9,7 @@ use super::vitals::{
     BrokerVitals, DiskUse, RawSampleReach, ReportedCut, ReportedFault, SavedTimes, VitalsReport,
 };
 use crate::alerting::document_service::DocumentService;
+use crate::cluster::links::PeerLinks;
 use crate::copies::CopyService;
 use crate::forwarding::status::AggregatorStatus;
 use crate::hosts::check_service::CheckService;
@@ -48,6 +49,7 @@ pub(crate) struct HealthService {
     pub(super) checks: Arc<CheckService>,
     pub(super) stopping: StopFlag,
     pub(super) net_counts: Arc<Mutex<SessionCounts>>,
+    pub(super) links: Mutex<PeerLinks>,
     /// The change in the number of brokers that this one proposes, if any.
     pub(super) scaling_proposal: Mutex<Option<ScalingProposal>>,
     /// What a draining broker waits for before it leaves its cluster.
@@ -157,6 +159,7 @@ impl HealthService {
             has_deferred_logs: lock(&self.deferred_logs).has_risen(deferred, wall_ms()),
             has_refused_series: lock(&self.refused_series).has_risen(refused, wall_ms()),
             is_short_of_room: self.peers.soundness.disk().room() == StorageRoom::Full,
+            links: lock(&self.links).clone(),
             expiry_delay: self.expiry.delay(),
             sample_cut: self.store.retention_cut(ALL_TIME).map(ReportedCut::from),
             log_cut: self.log_store.retention_cut().map(ReportedCut::from),
@@ -265,6 +268,10 @@ impl HealthService {
 
     pub(crate) fn publish_net_counts(&self, counts: SessionCounts) {
         *lock(&self.net_counts) = counts;
+    }
+
+    pub(crate) fn publish_links(&self, links: PeerLinks) {
+        *lock(&self.links) = links;
     }
 
     pub(crate) fn publish_scaling_proposal(&self, proposal: Option<ScalingProposal>) {

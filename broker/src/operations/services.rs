@@ -119,6 +119,7 @@ impl OperationServices {
             scaling_proposal: Mutex::default(),
             drain_status: Mutex::default(),
             unready: Mutex::default(),
+            links: Mutex::default(),
             expiry: Arc::new(ExpiryGuard::new(parts, logs.live_settings.clone())),
             restore_gap: RestoreGap::load(parts),
             idle_rules: Mutex::default(),

@@ -2,6 +2,7 @@
 
 use super::expiry_guard::ExpiryDelay;
 use super::scaling::ScalingProposal;
+use crate::cluster::links::PeerLinks;
 use crate::copies::status::CopyStatus;
 use crate::hosts::session_counts::SessionCounts;
 use crate::peers::{PeerClient, VITALS_PATH};
@@ -71,6 +72,7 @@ pub(crate) struct VitalsReport {
     pub(crate) has_deferred_logs: bool,
     /// Whether it has asked its cluster to take its shards.
     pub(crate) is_short_of_room: bool,
+    pub(crate) links: PeerLinks,
     pub(crate) expiry_delay: Option<ExpiryDelay>,
     /// What its size limits have removed before its time.
     pub(crate) sample_cut: Option<ReportedCut>,

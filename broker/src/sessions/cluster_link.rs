@@ -13,6 +13,7 @@
 
 use super::connections::ConnectionTable;
 use super::stream::{StreamAddress, StreamRole, StreamState};
+use crate::cluster::links::PeerLinks;
 use crate::cluster::run::ClusterLinkParts;
 use crate::cluster::{PeerMessage, PlaneCommand, ShardMap, host_record};
 use bytes::{BufMut, Bytes, BytesMut};
@@ -56,6 +57,9 @@ struct PeerConnection {
     unanswered_since: Option<Instant>,
     /// Whether the first address has worked since the last failed dial. At others a closed port means nothing.
     was_reached: bool,
+    /// Whether the connection was open at the last check, and since when that is so.
+    was_open: bool,
+    changed_at: Instant,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -119,6 +123,10 @@ impl ClusterLink {
 
         let mut silent = Vec::new();
         for (id, peer) in &mut self.peers {
+            let is_open = peer.control_stream().is_some();
+            if std::mem::replace(&mut peer.was_open, is_open) != is_open {
+                peer.changed_at = now;
+            }
             if let Some(conn) = peer.check(link, *id, now) {
                 log::debug!("broker {id} is not responding");
                 silent.push(conn);
@@ -311,6 +319,18 @@ impl ClusterLink {
         self.peers.iter().filter(|(_, peer)| peer.control_stream().is_some()).map(|(id, _)| *id)
     }
 
+    /// Returns the brokers that have been reached for a while, and those that have not.
+    pub(super) fn links(&self, now: Instant) -> PeerLinks {
+        let settled = |is_open: bool| {
+            let peers = self.peers.iter().filter(|(_, peer)| peer.was_open == is_open);
+            peers
+                .filter(|(_, peer)| peer.changed_at + SETTLED_AFTER <= now)
+                .map(|(id, _)| *id)
+                .collect()
+        };
+        PeerLinks { reached: settled(true), unreached: settled(false) }
+    }
+
     pub(super) fn dropped_commands(&self) -> u64 {
         self.dropped_commands
     }
@@ -375,6 +395,8 @@ impl PeerConnection {
             heard_at: None,
             unanswered_since: None,
             was_reached: false,
+            was_open: false,
+            changed_at: now,
         }
     }
 
@@ -451,5 +473,7 @@ const CHECK_EVERY: Duration = Duration::from_millis(250);
 const REDIAL_AFTER: Duration = Duration::from_millis(200);
 /// A handshake takes a round trip or two.
 const HANDSHAKE_MAX: Duration = Duration::from_millis(1500);
+/// When a broker stops or starts, all others have noticed it by then.
+const SETTLED_AFTER: Duration = Duration::from_secs(5);
 /// The transport acknowledges what is written within a round trip plus 25 ms.
 const SILENCE_MAX: Duration = Duration::from_millis(1500);

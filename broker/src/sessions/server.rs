@@ -27,6 +27,7 @@ use super::pending_acks::PendingAcks;
 use super::schema_cache::SchemaCache;
 use super::stream::{StreamAddress, StreamState};
 use super::write_pipeline::{BootProgress, WritePipeline};
+use crate::cluster::links::PeerLinks;
 use crate::hosts::certificates::{CertificateIssuer, DueRenewal, RenewalAction, seconds};
 use crate::hosts::session_counts::{PeerCounts, SessionCounts};
 use crate::metrics::ingest::Ingest;
@@ -343,6 +344,10 @@ impl SessionServer {
             drop(self.send(address, &ControlMessage::Headers(answer.headers)));
         }
         self.answer(address, answer.response);
+    }
+
+    pub(super) fn peer_links(&self, now: Instant) -> PeerLinks {
+        self.cluster.as_ref().map(|cluster| cluster.links(now)).unwrap_or_default()
     }
 
     /// Returns the counters and gauges for `/metrics`.

@@ -18,6 +18,7 @@
 
 mod failover;
 mod guard;
+mod hearsay;
 mod lead;
 mod old_disk;
 mod ready;
@@ -29,6 +30,7 @@ use crate::config::NodeConfig;
 use crate::failpoint::{PlantedBug, PlantedBugs};
 use crate::kinds::EncodedCommand;
 use crate::kinds::members;
+use crate::kinds::shards::ShardOwnership;
 use crate::peer::{PeerEnvelope, PeerPayload, RemovalNotice};
 use crate::proposals::{PendingProposals, ProposalOutcome};
 use crate::state::AgreedState;
@@ -63,6 +65,8 @@ pub struct ClusterNode {
     ended: BTreeSet<u64>,
     /// What each peer has last said of its disk, and this node's own room.
     rooms: BTreeMap<u64, StorageRoom>,
+    /// The owners that peers have told of, by shard.
+    heard_owners: BTreeMap<u16, ShardOwnership>,
     hurry: Option<FailoverHurry>,
     /// The last leader that this node has known.
     last_leader: u64,
@@ -210,6 +214,7 @@ impl ClusterNode {
             heard_at: BTreeMap::new(),
             ended: BTreeSet::new(),
             rooms: BTreeMap::from([(id, StorageRoom::Ample)]),
+            heard_owners: BTreeMap::new(),
             hurry: None,
             last_leader: raft::INVALID_ID,
             tick_at: now + config.tick(),
@@ -244,7 +249,7 @@ impl ClusterNode {
         let envelope = PeerEnvelope::decode(bytes).ok();
         let envelope = envelope.filter(|envelope| envelope.is_for(identity));
         let room = envelope.as_ref().map_or(StorageRoom::Ample, PeerEnvelope::room);
-        let Some(PeerEnvelope { body: Some(body), .. }) = envelope
+        let Some(PeerEnvelope { body: Some(body), lacks_leader, .. }) = envelope
             .filter(|envelope| envelope.from == from && self.is_known_disk(from, envelope.disk))
         else {
             self.refused += 1;
@@ -259,10 +264,14 @@ impl ClusterNode {
         // A removed broker is no longer sent the log, so it may never see its own removal there.
         if matches!(body, PeerPayload::Raft(_)) && self.is_removed(from) {
             self.send(from, PeerPayload::Gone(RemovalNotice {}));
+        } else if matches!(body, PeerPayload::Raft(_)) && lacks_leader {
+            self.tell_owners(from);
         }
+        self.forget_applied_owners();
 
         match body {
             PeerPayload::Gone(_) => self.emit(NodeEvent::Gone(from)),
+            PeerPayload::Owners(list) => self.on_owners(&list),
             PeerPayload::Raft(message) => self.step_raft(message, Bytes::new(), from)?,
             PeerPayload::Propose(command) => self.on_propose(from, &command),
             PeerPayload::Chunk(chunk) => self.on_chunk(from, chunk)?,
@@ -464,8 +473,9 @@ impl ClusterNode {
     }
 
     fn send(&mut self, to: u64, body: PeerPayload) {
-        let envelope =
+        let mut envelope =
             PeerEnvelope::new(self.raft.store().identity(), to, self.rooms[&self.id()], body);
+        envelope.lacks_leader = self.lacks_leader();
         self.outputs.push_back(NodeOutput::Send { to, bytes: envelope.encode_to_vec() });
     }
 

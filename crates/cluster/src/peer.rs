@@ -4,6 +4,7 @@
 //! back under its old id is ignored, since it would vote without knowing what it had promised.
 
 use crate::codec;
+use crate::kinds::shards::ShardOwnership;
 use crate::storage_room::StorageRoom;
 use crate::store::NodeIdentity;
 use bytes::Bytes;
@@ -22,10 +23,13 @@ pub(crate) struct PeerEnvelope {
     pub(crate) to: u64,
     #[prost(fixed64, tag = "5")]
     pub(crate) disk: u64,
-    #[prost(oneof = "PeerPayload", tags = "6, 7, 8, 9, 10")]
+    #[prost(oneof = "PeerPayload", tags = "6, 7, 8, 9, 10, 13")]
     pub(crate) body: Option<PeerPayload>,
     #[prost(enumeration = "StorageRoom", tag = "11")]
     pub(crate) room: i32,
+    /// Asks for [`PeerPayload::Owners`]. Older versions, which would refuse that answer, never set it.
+    #[prost(bool, tag = "12")]
+    pub(crate) lacks_leader: bool,
 }
 
 /// The content of a message.
@@ -43,6 +47,15 @@ pub(crate) enum PeerPayload {
     /// Sent to a broker that has left and does not know it, since nobody sends it the log any more.
     #[prost(message, tag = "10")]
     Gone(RemovalNotice),
+    #[prost(message, tag = "13")]
+    Owners(OwnerList),
+}
+
+/// The owner of every shard, in the order of the shards, as the sender has applied them.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct OwnerList {
+    #[prost(message, repeated, tag = "1")]
+    pub(crate) owners: Vec<ShardOwnership>,
 }
 
 /// The receiver has left the cluster.
@@ -110,6 +123,7 @@ impl PeerEnvelope {
             disk,
             body: Some(body),
             room: room.into(),
+            lacks_leader: false,
         }
     }
 

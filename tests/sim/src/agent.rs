@@ -74,9 +74,7 @@ impl SimAgent {
         saved: SavedAgentState,
         now: Instant,
     ) -> Self {
-        let region =
-            MemoryRegion::map(SLOTS * FRAME_BYTES_MAX, WantedPages::Plain).expect("memory");
-        let FrameRing { writer, reader } = FrameRing::new(SLOTS, region).expect("a ring");
+        let FrameRing { writer, reader } = ring(SLOTS);
 
         let SavedAgentState { brokers, config: kept } = saved;
         let RestoredConfig { remote_config, config } =
@@ -121,6 +119,12 @@ impl SimAgent {
             table,
             schemas,
         }
+    }
+
+    /// Replaces the ring. Call it before the first tick.
+    pub(crate) fn set_ring_slots(&mut self, slots: usize) {
+        let FrameRing { writer, reader } = ring(slots);
+        (self.sealer, self.ring) = (FrameSealer::new(self.host, self.boot, writer), reader);
     }
 
     /// Gives the agent a spool, which stays in memory if `dir` cannot be created.
@@ -333,6 +337,11 @@ impl SimAgent {
         out.truncate(length.expect("it fits"));
         Bytes::from(out)
     }
+}
+
+fn ring(slots: usize) -> FrameRing {
+    let region = MemoryRegion::map(slots * FRAME_BYTES_MAX, WantedPages::Plain).expect("memory");
+    FrameRing::new(slots, region).expect("a ring")
 }
 
 /// A host's local configuration, before any version of the fleet's.

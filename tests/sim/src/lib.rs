@@ -98,6 +98,33 @@ pub fn run_outage(plan: &RunPlan, keys: &FleetKeys, outage_ms: u64) -> OutageRec
     World::new(plan, keys, None, TraceSink::default()).run_outage(outage_ms)
 }
 
+/// Like [`run_outage`], with rings that fill before the first acknowledgement can come.
+///
+/// # Panics
+/// An invariant is violated.
+#[doc(hidden)]
+#[must_use]
+pub fn run_outage_with_small_rings(
+    plan: &RunPlan,
+    keys: &FleetKeys,
+    outage_ms: u64,
+) -> OutageRecovery {
+    let plan = RunPlan { brokers: 1, troubles: Vec::new(), ..plan.clone() };
+    World::new(plan, keys, None, TraceSink::default()).with_small_rings().run_outage(outage_ms)
+}
+
+/// Breaks the link between the leader and each follower of three brokers for `cut_ms`. Returns how many hosts moved.
+///
+/// # Panics
+/// An invariant is violated.
+#[doc(hidden)]
+#[must_use]
+pub fn run_broken_links(plan: &RunPlan, keys: &FleetKeys, cut_ms: u64) -> usize {
+    let plan =
+        RunPlan { brokers: 3, shared: RedisMode::Nothing, troubles: Vec::new(), ..plan.clone() };
+    World::new(plan, keys, None, TraceSink::default()).run_broken_links(cut_ms)
+}
+
 /// Kills or freezes one of three brokers `count` times. Returns, for each time, the longest that an agent
 /// went without an acknowledgement, in milliseconds. The plan's faults are left out.
 ///

@@ -93,6 +93,23 @@ fn an_hour_without_a_broker_costs_nothing_and_delays_nothing() {
     }
 }
 
+#[test]
+fn a_ring_that_fills_within_a_round_trip_loses_nothing() {
+    let keys = keys();
+    for seed in 1..=few_or_all(2, 6) {
+        let recovery =
+            strobe_sim::run_outage_with_small_rings(&RunPlan::of(seed, None), &keys, 30_000);
+        assert!(recovery.replay_ms < 30_000, "seed {seed}: {recovery:?}");
+    }
+}
+
+#[test]
+fn agents_follow_their_shards_when_the_leader_loses_only_their_broker() {
+    let keys = keys();
+    let moved = |seed| strobe_sim::run_broken_links(&RunPlan::of(seed, None), &keys, 120_000);
+    assert!((1..=few_or_all(2, 4)).map(moved).sum::<usize>() > 0, "a follower had a host");
+}
+
 /// Whichever broker is killed, and however long it is away, its agents are taken by others within seconds.
 #[test]
 fn no_kill_leaves_an_agent_alone() {

@@ -130,6 +130,7 @@ impl NetworkLoop {
                 counts.storing &= !self.peers.soundness.disk().writer.is_stalled();
                 self.settings.on_timeout(now, counts.storing);
                 self.health.publish_net_counts(counts);
+                self.health.publish_links(self.sessions.peer_links(now));
                 self.stream_owners.note_turn(now);
                 self.sessions.confirm_batching_hosts(wall_ms());
             }

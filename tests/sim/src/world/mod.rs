@@ -2,6 +2,7 @@
 //!
 //! [`World::new`] builds it from a plan, and [`World::run`] shows the phases of a run in their order.
 
+mod broken_link;
 mod drain;
 mod faults;
 mod final_checks;

@@ -13,6 +13,13 @@ pub struct OutageRecovery {
 }
 
 impl World<'_> {
+    /// Gives the agents rings of two ticks, and a network whose round trip is often longer than that.
+    pub(crate) fn with_small_rings(mut self) -> Self {
+        self.hosts.iter_mut().for_each(|host| host.agent.set_ring_slots(4));
+        self.network.delay_ms = 400;
+        self
+    }
+
     /// Cuts the agents off for `cut_ms`, measures their recovery, and checks that nothing was lost.
     pub(crate) fn run_outage(mut self, cut_ms: u64) -> OutageRecovery {
         // Every row has to be found at the end, so retention must remove none.

@@ -4,7 +4,7 @@ use crate::support::network::Reach;
 use crate::support::{Agents, Cluster, now};
 use std::time::Duration;
 use strobe_tests::relay::{Way, Weather};
-use strobe_tests::{pause, wait};
+use strobe_tests::{pause, run, wait};
 
 /// Two, two and one of five: nobody has a majority, so nothing is agreed on and nobody leads; what was agreed on
 /// stays in force, and no agent is without an acknowledgement for longer than its second.
@@ -63,6 +63,40 @@ fn brokers_that_are_heard_one_way_only() {
         agents.wait_until_all_are_heard();
         cluster.keep_logs();
     }
+    println!("{}", cluster.judge(agents));
+}
+
+/// The follower stays with the third broker, and the agents reach all three.
+#[test]
+fn a_broken_link_is_named_and_makes_no_host_down() {
+    let cluster = Cluster::behind_relays("link", 3);
+    let agents = Agents::start(&cluster, 6);
+    agents.wait_until_all_are_heard();
+    let leader = cluster.leader();
+    let followers = [(leader + 1) % 3, (leader + 2) % 3];
+    let follower = followers.into_iter().max_by_key(|at| cluster.sessions(*at)).expect("two");
+    cut_one_way(&cluster, leader, follower);
+    cut_one_way(&cluster, follower, leader);
+
+    let pair =
+        format!("brokers {} and {} both run", leader.min(follower) + 1, leader.max(follower) + 1);
+    for at in 0..3 {
+        wait("the link is named", || {
+            let (_, said, _) = run("strobe", &["status", "--dir", &cluster.dir(at)]);
+            said.split_whitespace().collect::<Vec<_>>().join(" ").contains(&pair)
+        });
+    }
+    wait("its agents have left", || cluster.sessions(follower) == 0);
+
+    // By now the new owners would have given up on hosts that had stayed away.
+    pause(8_000);
+    let down = cluster.query(leader, "min_over_time(up[1m]) == 0").0;
+    assert!(down.is_empty(), "{down:?}");
+    assert_eq!(cluster.query(leader, "count(time() - timestamp(node_load1) < 5)").0[""], 6);
+
+    cluster.heal();
+    cluster.wait_until_balanced();
+    agents.wait_until_all_are_heard();
     println!("{}", cluster.judge(agents));
 }
 
