@@ -101,17 +101,22 @@ groups:
       size: node_filesystem_size_bytes{$local}
       available: node_filesystem_avail_bytes{$local}
       # The writable datasets of a ZFS pool share its space, unless a quota leaves one of them less. The first stands
-      # for all.
+      # for all. They are as full as the largest of them: a sum would be wrong if all had the same quota.
       pool_label: '"pool", "$1", "device", "([^/]+).*"'
       zfs_available: label_replace(node_filesystem_avail_bytes{fstype="zfs"} and node_filesystem_readonly{fstype="zfs"} == 0, $pool_label)
       pooled: $zfs_available >= on (instance, pool) group_left () 0.9 * max by (instance, pool) ($zfs_available)
-      dataset_used: label_replace(node_filesystem_size_bytes{fstype="zfs"} - node_filesystem_avail_bytes{fstype="zfs"}, $pool_label)
-      pool_used: sum by (instance, pool) (max by (instance, pool, device) ($dataset_used))
-      further_dataset: $pooled unless on (instance, device) topk by (instance, pool) (1, 0 * $pooled)
+      free_pool: min by (instance, pool) ($pooled / ignoring (pool) group_left () $size)
+      # A dataset that has an alert remains the first when another is created, and so does a mount of a device.
+      space_alerts: ALERTS{alertname=~"DiskFull|DiskFullSoon", alertstate="firing"}
+      alerts_of_device: count by (instance, device) ($space_alerts) or 0 * group by (instance, device) ($size)
+      alerts_of_mount: count by (instance, mountpoint) ($space_alerts) or 0 * group by (instance, mountpoint) ($size)
+      further_dataset: |-
+        $pooled unless on (instance, device)
+        topk by (instance, pool) (1, 0 * $pooled + on (instance, device) group_left () $alerts_of_device)
       # As in df, blocks that are reserved for root are neither used nor available. Some senders drop the free bytes
       # that tell of them.
       free_space: |-
-        max without (pool) ($pooled / ($pooled + on (instance, pool) group_left () $pool_used))
+        max without (pool) (0 * $pooled + on (instance, pool) group_left () $free_pool)
         or $available / ($size - node_filesystem_free_bytes{$local} + $available or $size)
       earlier_space: $free_space * $available offset 30m / $available
       free_inodes: node_filesystem_files_free{$local} / node_filesystem_files{$local}
@@ -128,7 +133,8 @@ groups:
         expr: |-
           $free_space < 0.1 and 5 * $available < 4 * $available offset 1h
           and (241 * $available < 240 * $available offset 2m or $earlier_space < 0.1 and 9 * $available < 8 * $available offset 30m)
-          and topk by (instance, device) (1, 0 * $size) unless on (instance, device) $further_dataset
+          and topk by (instance, device) (1, 0 * $size + on (instance, mountpoint) group_left () $alerts_of_mount)
+          unless on (instance, device) $further_dataset
         # It has room again, or has kept what little it has for an hour. One that was pruned and fills again has neither.
         ends_when: |-
           ($free_space >= 0.1 or $free_space > 0.02 and $available > 0.95 * $available offset 1h)
@@ -149,7 +155,8 @@ groups:
             $free_space < 0.01 and $available * (0.01 <= bool 1 / 100) < 5e9
             or ignoring (lacks) label_replace($free_inodes < 0.01, "lacks", "inodes", "", "")
           )
-          and ignoring (lacks) topk by (instance, device) (1, $read_only == 0) unless on (instance, device) $further_dataset
+          and ignoring (lacks) topk by (instance, device) (1, ($read_only == 0) + on (instance, mountpoint) group_left () $alerts_of_mount)
+          unless on (instance, device) $further_dataset
         ends_when: ($free_space >= 0.01 + 1 / 100 or $available * (0.01 <= bool 1 / 100) >= 10e9) unless $free_inodes < 0.02
         for: 3m
         keep_firing_for: 15m
@@ -302,17 +309,20 @@ groups:
         and (node_md_disks_required > 3 and strobe_md_mirror == 1 or node_md_disks_required > 4 > ignoring (state) 2 * $md_active)
       lost_md_member: |-
         node_md_disks{state="failed"} > 0
-        or $md_active < $md_active offset 10m or $md_active < $md_active offset 2h
-        or $md_active < $md_active offset 1d or $md_active < $md_active offset 7d
+        or $md_active < $md_active offset 10m or $md_active < $md_active offset 2h or $md_active < $md_active offset 8h
+        or $md_active < $md_active offset 1d or $md_active < $md_active offset 32h or $md_active < $md_active offset 2d
+        or $md_active < $md_active offset 3d or $md_active < $md_active offset 7d
       # Some kernels show an idle NVMe drive as busy, even with requests in flight. A hang also has tasks that wait,
-      # requests that take long, or more of them than before.
+      # requests that take long, more of them than before, or a deep queue that was busy just now.
       nvme: device=~"nvme.*"
       nvme_requests: node_disk_io_now{$nvme}
       waiting_nvme: |-
         $nvme_requests > 0 and on (instance, device) (
           $nvme_requests and on (instance) min_over_time(node_procs_blocked[2m] offset 1m) > 0
           or rate(node_disk_read_time_seconds_total{$nvme}[2m] offset 1m) + rate(node_disk_write_time_seconds_total{$nvme}[2m] offset 1m) > 0.5
-          or $nvme_requests > min_over_time($nvme_requests[3m] offset 10m)
+          or $nvme_requests > 1 + min_over_time($nvme_requests[3m] offset 10m)
+          or $nvme_requests >= 8
+            and rate(node_disk_reads_completed_total{$nvme}[2m] offset 10m) + rate(node_disk_writes_completed_total{$nvme}[2m] offset 10m) > 100
           or ALERTS{alertname="DiskFailing", alertstate="firing"}
         )
       # An NVMe drive fails its verdict while it is hot (warning 2), and from the end of its rated endurance (warning 4).
@@ -354,8 +364,9 @@ groups:
       supply_state: ipmi_sensor_state{type=~"Power Supply|Power Unit"}
       supply_present: strobe_ipmi_present{type="Power Supply"}
       # The sensors of presence and of redundancy are critical for an empty bay or socket.
-      fault_sensors: name!~"(?i).*(pres|prs|redund|mirror|spare).*"
+      fault_sensors: name!~"(?i).*((^|[^x])pres|prs|redund|mirror|spare).*"
       part_types: type=~"Drive Slot|Memory|Processor"
+      part_present: strobe_ipmi_present{$part_types}
       # The arguments with which label_replace takes the 2 out of "PS2 Status".
       sensor_number: '"number", "$1", "name", "[^0-9]*([0-9]+).*"'
       # Nobody restarts scopes, the units of systemd-run and of Podman's health checks, or those of one connection, such
@@ -418,7 +429,8 @@ groups:
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=RaidFailed'
 
       - alert: DiskFailing
-        # A disk that is merely busy completes requests; fstrim completes only discards.
+        # A disk that is merely busy completes requests; fstrim completes only discards. One that was taken offline after
+        # a hang is no longer busy, and has recovered only when it completes requests again.
         # From SMART come a failed verdict, a drive that has stopped answering, and a failed drive that has vanished
         # within a day. Heat and wear alone are Overheating and DiskWornOut.
         # The sources name a drive differently (nvme0, nvme0n1, /dev/nvme0), and the first to fire keeps the alert.
@@ -429,6 +441,10 @@ groups:
               + rate(node_disk_writes_completed_total{$disks}[2m] offset 1m) < 1
             unless rate(node_disk_discards_completed_total{$disks}[2m] offset 1m) > 0
             unless ($nvme_requests unless $waiting_nvme)
+          )
+          or (
+            rate(node_disk_reads_completed_total{$disks}[2m] offset 1m) + rate(node_disk_writes_completed_total{$disks}[2m] offset 1m) == 0
+            and ignoring ($alert_labels) ALERTS{alertname="DiskFailing", alertstate="firing"}
           )
           or node_nvme_info{state="dead"}
           or (
@@ -474,7 +490,7 @@ groups:
         # ALERTS_FOR_STATE holds the alert for a day where there is less history than that.
         expr: |-
           max without ($attribute_labels) (
-            $pending_sectors > 0 unless ($pending_sectors == 1 and on (instance, device) smartctl_device{model_name=~".*MX500.*"})
+            $pending_sectors % 2 ^ 32 > 0 unless ($pending_sectors == 1 and on (instance, device) smartctl_device{model_name=~".*MX500.*"})
             unless on (instance, device) $retired_blocks
           )
           or (
@@ -544,10 +560,13 @@ groups:
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=MemoryErrors'
 
       - alert: Overheating
-        # A CPU is made to run at its limit under load, and slows down to stay there.
+        # A CPU is made to run at its limit under load, and slows down to stay there. Well above it, that has failed.
         # A BMC also calls a cold sensor critical, but a margin to a limit is near 0 when its part is hot.
         expr: |-
-          $hot_chip unless on (instance, chip) ($cpu_chip unless on (instance) node_load1 < 0.5)
+          $hot_chip unless on (instance, chip) (
+            $cpu_chip unless on (instance) node_load1 < 0.5
+            unless on (instance, chip) node_hwmon_temp_celsius >= node_hwmon_temp_crit_celsius + 5
+          )
           or max without (device) (label_replace(
             $hot_nvme unless on (instance, device) smartctl_device_temperature{temperature_type="current"} < 20,
             "chip", "nvme_$1", "device", "(.*)"
@@ -589,7 +608,7 @@ groups:
         # `!= 0 != 1` leaves critical and NaN. A new alert yields to a better one: that of a redundancy sensor to any,
         # and that of a status sensor or a second rotor (Fan1B) to the speed sensor with its number.
         # GPUs, laptops and power supplies stop their fans on purpose, as does a duty cycle under 30 % (77 of 255).
-        # So does a fan that has stood still before, unless it is driven at over 50 %.
+        # So does a fan that has stood still before, unless it is driven at over 50 %, or was driven when that raised an alert.
         expr: |-
           (
             (
@@ -622,7 +641,11 @@ groups:
               or min_over_time(node_hwmon_fan_rpm[3m] offset 1d) > 0
               or ALERTS{alertname="FanFailed"}
             )
-            unless on (instance, chip, sensor) ($duty_cycle < 77 or $stopped_before unless $duty_cycle >= 128)
+            unless on (instance, chip, sensor) (
+              $duty_cycle < 77
+              or $stopped_before unless $duty_cycle >= 128
+                unless ($duty_cycle and ignoring ($alert_labels) last_over_time(ALERTS{alertname="FanFailed", alertstate="firing"}[1d]))
+            )
             unless on (instance, chip) node_hwmon_chip_names{chip_name=~"amdgpu|radeon|nouveau|i915|xe|thinkpad|dell_.*|applesmc|macsmc.*|asus|asusec|hp|cros_ec|acpi_fan|surface_fan|steamdeck.*|system76.*|pwmfan|gpio_fan|corsairpsu"}
           )
         ends_when: $fan_state <= 1 or node_hwmon_fan_rpm > 0
@@ -676,9 +699,12 @@ groups:
 
       - alert: ServerPartFailed
         # Behind a RAID controller, only the BMC tells of a failed drive.
-        expr: ipmi_sensor_state{$part_types, $fault_sensors} == 2 unless strobe_ipmi_present{$part_types} == 0
+        # An empty bay may be critical too, but a part that fails and vanishes with that was present before.
+        expr: |-
+          ipmi_sensor_state{$part_types, $fault_sensors} == 2
+          unless ($part_present == 0 unless ($part_present offset 15m == 1 or $part_present offset 1d == 1))
         # A part that was pulled has not been replaced.
-        ends_when: ipmi_sensor_state{$part_types} <= 1 unless strobe_ipmi_present{$part_types} == 0
+        ends_when: ipmi_sensor_state{$part_types} <= 1 unless $part_present == 0
         for: 4m
         keep_unknown_for: 1d
         labels: {severity: critical}
@@ -805,14 +831,14 @@ groups:
 
       - alert: LinkLost
         # An interface that was taken down has no carrier series, and a spare one has received next to nothing since the
-        # boot. A VLAN or a veth is linked to another interface.
+        # boot. A VLAN or a veth is linked to another interface. The member of a bond (flag 2048) raises BondDegraded.
         expr: |-
           node_network_carrier{$cables} == 0
           and node_network_receive_bytes_total{$cables} > 1e6
           and node_network_iface_link{$cables} == node_network_iface_id{$cables}
+          unless (node_network_flags{$cables} % 4096 >= 2048 and on (instance) node_bonding_active)
         # A reboot resets the counter, and repairs no cable.
         ends_when: node_network_carrier{$cables} == 1
-        defers_to: {alert: BondDegraded}
         for: 4m
         labels: {severity: warning}
         annotations:

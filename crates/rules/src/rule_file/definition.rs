@@ -154,8 +154,8 @@ impl RuleDefinition {
     }
 
     /// Returns whether the host of a series is listed in `not_always_on`.
-    pub(crate) fn is_not_always_on(&self, series: &SeriesLabels) -> bool {
-        self.expected_absence.as_ref().is_some_and(|hosts| hosts.is_not_always_on(series))
+    pub(crate) fn not_always_on_host<'a>(&self, series: &'a SeriesLabels) -> Option<&'a str> {
+        self.expected_absence.as_ref()?.not_always_on_host(series)
     }
 
     /// Returns the facts of the condition, and of `ends_when`.
@@ -255,8 +255,11 @@ impl RuleDefinition {
             log_lines: read_log_lines(node)?.or(read_log_lines(group)?),
             holding: holding.unwrap_or(usual_holding),
             chart_expression: condition.chart_expression.unwrap_or(chart.expression),
-            // "Value 0, threshold 1" would tell nobody anything about a stopped service.
-            threshold: chart.threshold.filter(|_| node.field("stopped").is_none()),
+            // "Value 0, threshold 1" would tell nobody anything about a stopped service, nor its opposite about a keyword.
+            threshold: chart.threshold.filter(|threshold| {
+                node.field("stopped").is_none()
+                    && (node.field("keyword").is_none() || *threshold > 0.0)
+            }),
             hysteresis: condition.hysteresis,
             facts,
             evaluation_fault,

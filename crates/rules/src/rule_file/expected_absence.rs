@@ -34,9 +34,9 @@ impl ExpectedAbsence {
         Ok(is_used.then_some(Self { reboot_query, not_always_on }))
     }
 
-    /// Returns whether a series is that of a host that is not always on, or of a target on it.
-    pub(crate) fn is_not_always_on(&self, series: &SeriesLabels) -> bool {
-        host_names(series).any(|host| self.not_always_on.contains(host))
+    /// Returns the host of a series, or of the target that it is from, if that host is not always on.
+    pub(crate) fn not_always_on_host<'a>(&self, series: &'a SeriesLabels) -> Option<&'a str> {
+        host_names(series).find(|host| self.not_always_on.contains(*host))
     }
 }
 

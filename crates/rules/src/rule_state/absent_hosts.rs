@@ -21,7 +21,7 @@ impl AbsentHosts {
         series: &SeriesLabels,
         round: &mut EvaluationRound<'_>,
     ) -> Option<&'static str> {
-        if rule.is_not_always_on(series) {
+        if is_switched_off(rule, series, round) {
             return Some(NOT_ALWAYS_ON);
         }
 
@@ -31,6 +31,16 @@ impl AbsentHosts {
         let mut namesakes = host_names(series).filter_map(|name| rebooting.get(name)).flatten();
         namesakes.any(|host| labels_agree(host, series)).then_some(REBOOTING)
     }
+}
+
+/// Returns whether the host of `series` is not always on, and is off now. While it is on, its targets have to be up.
+pub(super) fn is_switched_off(
+    rule: &RuleDefinition,
+    series: &SeriesLabels,
+    round: &mut EvaluationRound<'_>,
+) -> bool {
+    let Some(host) = rule.not_always_on_host(series) else { return false };
+    !round.liveness().is_ok_and(|liveness| liveness.is_up(host))
 }
 
 fn read_rebooting(

@@ -217,8 +217,16 @@ fn marking_a_host_as_not_always_on_ends_its_alert() {
     before.step(0, "up == 0: a=0", "a fires");
     let mut story = restart(before, AlertStory::new("expr: up == 0, not_always_on: [a]"), 1);
     story.step(2, "up == 0: a=0", "a given up");
+    assert_eq!(story.state.lost_instances().count(), 1, "its checks go on waiting");
     story.step(3, "up == 0: a=0", "");
     assert_eq!(story.state.lost_instances().count(), 1);
+}
+
+#[test]
+fn a_target_on_a_host_that_is_not_always_on_has_to_be_up_while_the_host_is() {
+    let mut story = AlertStory::new("expr: up == 0, not_always_on: [a]");
+    story.step(0, "up == 0: a=0 a:9100=0; up: a=0 a:9100=0", "");
+    story.step(1, "up == 0: a:9100=0; up: a=1 a:9100=0", "a:9100 fires");
 }
 
 #[test]

@@ -92,6 +92,10 @@ impl LivenessTable {
         Self { by_instance, has_lost_hosts }
     }
 
+    pub(super) fn is_up(&self, instance: &str) -> bool {
+        self.by_instance.get(instance).into_iter().flatten().any(|up| up.value != 0.0)
+    }
+
     pub(super) fn of(&self, series: &SeriesLabels) -> SourceLiveness {
         let listed = |instance: &str| self.by_instance.get(instance).into_iter().flatten();
         let instance = series.value(INSTANCE);

@@ -1,6 +1,6 @@
 //! One evaluation of one rule: from its query's result to changed alerts and samples to record.
 
-use super::absent_hosts::{AbsentHosts, NOT_ALWAYS_ON};
+use super::absent_hosts::{AbsentHosts, NOT_ALWAYS_ON, is_switched_off};
 use super::active_alert::{ActiveAlert, AlertProvenance, DoubtCause, PendingBreaks};
 use super::admission::admit;
 use super::evidence::{AbsenceVerdict, DataGap, EvidenceGatherer, RETIRED, has_host_returned};
@@ -200,11 +200,11 @@ impl RuleState {
         let mut evidence = EvidenceGatherer::new(rule, self.gap.as_ref());
         let absent_hosts = AbsentHosts::default();
 
-        // An alert that fired before its host was marked as not always on ends below, and then begins as pending.
-        alerts.retain(|key, alert| {
-            let is_firing = || self.alerts.get(key).is_some_and(|old| old.fired_ms.is_some());
-            !(rule.is_not_always_on(&alert.series) && is_firing())
-        });
+        // An alert that fired before its host was marked as not always on ends below.
+        let restarted = Vec::from_iter(alerts.extract_if(.., |key, alert| {
+            let is_firing = self.alerts.get(key).is_some_and(|old| old.fired_ms.is_some());
+            is_firing && is_switched_off(rule, &alert.series, round)
+        }));
 
         for (key, alert) in &mut alerts {
             if let Some(before) = self.alerts.get(key) {
@@ -248,6 +248,12 @@ impl RuleState {
             self.written_ms = None;
         }
 
+        // It is pending again at once, or the alerts that wait for the host would fire in between.
+        for (key, mut alert) in restarted {
+            alert.mark_unknown(DoubtCause::Outage, NOT_ALWAYS_ON.to_owned(), now_ms);
+            alerts.insert(key, alert);
+        }
+
         for (key, alert) in &alerts {
             let before = self.alerts.get(key);
             if !before.is_some_and(|before| alert.reports_same_as(before)) {
@@ -282,7 +288,7 @@ impl RuleState {
             return false;
         }
 
-        if self.definition.is_not_always_on(&alert.series) {
+        if is_switched_off(&self.definition, &alert.series, round) {
             alert.mark_unknown(DoubtCause::EndedSeries, NOT_ALWAYS_ON.to_owned(), round.now_ms);
             return false;
         }

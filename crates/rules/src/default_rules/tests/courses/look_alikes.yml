@@ -47,6 +47,16 @@ NVMe drive:
   cases:
     idle with requests that were never counted as done: {steps: [[2h, {}]], heard: ''}
     idle while another disk is busy: {from: {'node_disk_io_now{device="nvme0n1"}': 0, node_procs_blocked: 4}, steps: [[2h, {}]], heard: ''}
+    one more request is never counted as done: {steps: [[2h, {'node_disk_io_now{device="nvme0n1"}': 4}]], heard: ''}
+    a deep queue stops:
+      from: {'node_disk_io_now{device="nvme0n1"}': 32, 'node_disk_reads_completed_total{device="nvme0n1"}': +9000/s}
+      steps: [[1h, {'node_disk_reads_completed_total{device="nvme0n1"}': +0/s}]]
+      heard: +
+    it hangs, and is taken offline:
+      steps:
+        - [20m, {node_procs_blocked: 4}]
+        - [2h, {'node_disk_io_time_seconds_total{device="nvme0n1"}': +0/s, 'node_disk_writes_completed_total{device="nvme0n1"}': +0/s}]
+      heard: +
     tasks wait for it: {steps: [[2h, {node_procs_blocked: 4}]], heard: +}
     its requests time out: {steps: [[2h, {'node_disk_write_time_seconds_total{device="nvme0n1"}': +3/s}]], heard: +}
     asynchronous requests hang: {steps: [[2h, {'node_disk_io_now{device="nvme0n1"}': 35}]], heard: +}
@@ -134,6 +144,9 @@ CPU:
     at its limit during a build:
       steps: [&build [90m, {'node_hwmon_temp_celsius{chip="platform_coretemp_0",sensor="temp1"}': 100, node_load1: 16}], [1h, {}]]
       heard: ''
+    far above its limit under load:
+      steps: [[10m, {'node_hwmon_temp_celsius{chip="platform_coretemp_0",sensor="temp1"}': 115, node_load1: 16}]]
+      heard: +
     at its limit while idle, and then busy:
       steps: [[10m, {'node_hwmon_temp_celsius{chip="platform_coretemp_0",sensor="temp1"}': 100}], *build]
       heard: +
@@ -204,6 +217,18 @@ ZFS pool:
         - [1h, {}]
       heard: +-
     it is full, and its first dataset is read-only: {from: {'node_filesystem_readonly{device="tank"}': 1}, steps: [[1h, *full_pool]], heard: +}
+    it is full, and another dataset becomes the first:
+      steps: [[30m, {<<: *full_pool, 'node_filesystem_readonly{device="tank"}': 1}], [1h, *full_pool]]
+      heard: +
+    a small quota beside a large archive:
+      from:
+        'node_filesystem_readonly{device="tank"}': 1
+        'node_filesystem_readonly{device="tank/a"}': 1
+        'node_filesystem_size_bytes{device="tank/a"}': 2500e9
+        'node_filesystem_size_bytes{device="tank/b"}': 5e9
+        'node_filesystem_avail_bytes{device="tank/b"}': 3e9
+      steps: [[30m, {}]]
+      heard: ''
     one dataset reaches its quota: {steps: [[1h, {'node_filesystem_avail_bytes{device="tank/b"}': 0}]], heard: +}
 
 swap on a kernel without PSI:
@@ -223,6 +248,10 @@ case fan:
   cases:
     it turns only under load: {steps: [&turning [40m, {'node_hwmon_fan_rpm{sensor="fan2"}': 900}], [140m, {}]], times: 4, heard: ''}
     it stands still while it is driven: {steps: [*turning, [10m, {'node_hwmon_pwm{sensor="pwm2"}': 200}]], heard: +}
+    it stalls, turns again, and dies:
+      from: {'node_hwmon_fan_rpm{sensor="fan2"}': 900, 'node_hwmon_pwm{sensor="pwm2"}': 100}
+      steps: [&stalled [50m, {'node_hwmon_fan_rpm{sensor="fan2"}': 0}], [140m, {}], *stalled]
+      heard: +-+
     it has always turned, and stops:
       from: {'node_hwmon_fan_rpm{sensor="fan2"}': 900}
       steps: [[4h, {'node_hwmon_fan_rpm{sensor="fan2"}': 0}]]
@@ -255,3 +284,22 @@ drive bay:
     it is empty: {from: {'ipmi_sensor_state{name="HDD 7"}': 2, 'strobe_ipmi_present{name="HDD 7"}': 0}, steps: [[1h, {}]], heard: ''}
     it is empty, by ipmi_exporter: {from: {'ipmi_sensor_state{name="HDD7 Presence"}': 2}, steps: [[1h, {}]], heard: ''}
     its drive has failed before the start: {from: {'ipmi_sensor_state{name="HDD 7"}': 2}, steps: [[10m, {}]], heard: +}
+    its drive fails and vanishes:
+      from: {'ipmi_sensor_state{name="NVMExpress 7"}': 0, 'strobe_ipmi_present{name="NVMExpress 7"}': 1}
+      steps: [[1h, {'ipmi_sensor_state{name="NVMExpress 7"}': 2, 'strobe_ipmi_present{name="NVMExpress 7"}': 0}]]
+      heard: +
+
+cable on a host with a degraded bond:
+  rule: LinkLost
+  labels: *host
+  from:
+    'node_bonding_active{master="bond0"}': 1
+    'node_bonding_slaves{master="bond0"}': 2
+    'node_network_carrier{device="eth2"}': 1
+    'node_network_receive_bytes_total{device="eth2"}': 1e9
+    'node_network_iface_link{device="eth2"}': 4
+    'node_network_iface_id{device="eth2"}': 4
+    'node_network_flags{device="eth2"}': 4099
+  cases:
+    it belongs to the bond: {from: {'node_network_flags{device="eth2"}': 6147}, steps: [&unplugged [20m, {'node_network_carrier{device="eth2"}': 0}]], heard: ''}
+    it does not: {steps: [*unplugged], heard: +}

@@ -61,7 +61,7 @@ export const SUPER_IO_CHIPS = "nct6.*|it8.*|w83.*|f71.*|f8.*|sch5.*|dme1737|pc87
 /** A CPU is made to run at its limit under load. */
 const CPU_CHIPS = "coretemp|k10temp|zenpower|cpu_thermal|x86_pkg_temp";
 /** The sensors of presence and of redundancy are critical for an empty bay or socket. */
-const FAULT_SENSORS = 'name!~"(?i).*(pres|prs|redund|mirror|spare).*"';
+const FAULT_SENSORS = 'name!~"(?i).*((^|[^x])pres|prs|redund|mirror|spare).*"';
 const PART_NAMES: Record<string, string> = { "Drive Slot": "drive", Memory: "memory module", Processor: "processor" };
 
 const ARRAY_CHECKS: FaultCheck[] = [
@@ -191,7 +191,8 @@ const BOARD_CHECKS: FaultCheck[] = [
     kinds: ["hwmon"],
     query: (select) =>
       `${select("node_hwmon_temp_celsius")} >= (${select("node_hwmon_temp_crit_celsius")} > 50) < 126
-        unless on (instance, chip) ${select("node_hwmon_chip_names", `chip_name=~"${SUPER_IO_CHIPS}|${CPU_CHIPS}"`)}`,
+        unless on (instance, chip) ${select("node_hwmon_chip_names", `chip_name=~"${SUPER_IO_CHIPS}"`)}
+        unless on (instance, chip) ${select("node_hwmon_chip_names", `chip_name=~"${CPU_CHIPS}"`)}`,
     describe: () => "has reached its temperature limit",
   },
   {
