@@ -12,7 +12,7 @@ assert.ok(isIsolated, "start drills with tests/e2e/drills/run");
 const [table, name, setup, dir] = process.argv.slice(2);
 const { SETUPS, TABLE } = await import(table);
 const row = TABLE.find((candidate) => candidate.name === name);
-const timeline = new Timeline(row.allowed ?? [], { isEmulated: SETUPS[setup].isEmulated });
+const timeline = new Timeline(row.allowed ?? [], { isEmulated: SETUPS[setup].isEmulated, strict: row.strict });
 const installation = new Installation(dir, { ...SETUPS[setup], ...row.options }, timeline);
 
 try {

@@ -6,6 +6,8 @@ import { CLUSTER_ROWS } from "./rows/cluster.mjs";
 import { DELIVERY_ROWS } from "./rows/delivery.mjs";
 import { HOST_ROWS } from "./rows/hosts.mjs";
 import { JOB_ROWS } from "./rows/jobs.mjs";
+import { MOUNT_ROWS } from "./rows/mounts.mjs";
+import { NETWORK_ROWS } from "./rows/networks.mjs";
 import { SERVICE_ROWS } from "./rows/services.mjs";
 import { STORAGE_ROWS } from "./rows/storage.mjs";
 
@@ -17,6 +19,7 @@ import { STORAGE_ROWS } from "./rows/storage.mjs";
  * @property {number} minutes Roughly how long it takes. It only determines the order.
  * @property {import("./support/installation.mjs").Options} [options]
  * @property {string[]} [allowed] Alerts that are true during this failure, but that may or may not be sent.
+ * @property {string[]} [strict] Alerts that fail this drill if unexpected, although others put them down to the machine.
  * @property {(
  *   installation: import("./support/installation.mjs").Installation,
  *   step: import("./support/timeline.mjs").Timeline["step"],
@@ -39,6 +42,8 @@ export const TABLE = [
   ...CLOCK_ROWS,
   ...DELIVERY_ROWS,
   ...HOST_ROWS,
+  ...MOUNT_ROWS,
+  ...NETWORK_ROWS,
   ...SERVICE_ROWS,
   ...CERTIFICATE_ROWS,
   ...JOB_ROWS,

@@ -1,9 +1,9 @@
 // A monitored host fails.
 
-import { appendFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { FAST_CLOCK_ALERTS } from "../support/clock.mjs";
-import { LoopDisk, MemoryDisk } from "../support/disks.mjs";
+import { Fstab, LoopDisk, MemoryDisk } from "../support/disks.mjs";
 import { causeOomKills } from "../support/memory.mjs";
 import { firing, resolved } from "../support/timeline.mjs";
 
@@ -33,6 +33,43 @@ export const HOST_ROWS = [
     },
   },
   {
+    name: "host-reboots",
+    setups: ["strobe-1"],
+    minutes: 14,
+    async run(installation, step) {
+      const { host, shutDown, boot } = await startOpenRcHost(installation);
+      await step("web-1 takes 4 minutes to reboot", () => shutDown("reboot"), { lastsS: 4 * MINUTE_S });
+      await step("it returns", boot, { lastsS: 3 * MINUTE_S });
+
+      // The reboot must not excuse the next outage.
+      await step("it is killed", () => host.kill(), { expect: [firing("HostLost", 180, WEB_1)] });
+      await step("it starts", boot, { expect: [resolved("HostLost", 240, WEB_1)] });
+    },
+  },
+  {
+    name: "host-shuts-down",
+    setups: ["strobe-1"],
+    minutes: 20,
+    async run(installation, step) {
+      const { shutDown, boot } = await startOpenRcHost(installation);
+      await step("web-1 shuts down", () => shutDown("shutdown"), { lastsS: 13 * MINUTE_S });
+      await step("it stays off", () => {}, { expect: [firing("HostLost", 4 * MINUTE_S, WEB_1)] });
+      await step("it starts", boot, { expect: [resolved("HostLost", 240, WEB_1)] });
+    },
+  },
+  {
+    name: "agent-stopped",
+    setups: ["strobe-1"],
+    minutes: 6,
+    async run(installation, step) {
+      const { host } = await startOpenRcHost(installation);
+      await step("the agent gets SIGTERM, but web-1 keeps running", () => host.kill("SIGTERM"), {
+        expect: [firing("HostLost", 180, WEB_1)],
+      });
+      await step("it starts", () => host.start(), { expect: [resolved("HostLost", 240, WEB_1)] });
+    },
+  },
+  {
     name: "host-disk-full",
     setups: ["strobe-1"],
     minutes: 4,
@@ -51,16 +88,16 @@ export const HOST_ROWS = [
         expect: [firing("DiskFull", 10 * MINUTE_S, labels)],
         lastsS: 18 * MINUTE_S,
       });
-      await step("it becomes read-only", () => disk.remount("ro"), {
+      await step("an error makes it read-only", () => disk.causeError(), {
         expect: [firing("FilesystemReadOnly", 10 * MINUTE_S, labels)],
         lastsS: 25 * MINUTE_S,
       });
 
       const repair = () => {
-        disk.remount("rw");
+        disk.repair();
         disk.free();
       };
-      await step("it is remounted, and space is freed", repair, {
+      await step("it is repaired, and space is freed", repair, {
         expect: ["DiskFull", "FilesystemReadOnly"].map((name) => resolved(name, 25 * MINUTE_S, labels)),
       });
     },
@@ -89,25 +126,34 @@ export const HOST_ROWS = [
     allowed: FAST_CLOCK_ALERTS,
     async run(installation, step) {
       const [{ clock }] = installation.brokers;
-      const disk = new LoopDisk(join(installation.dir, "data"));
-      const labels = { ...WEB_1, mountpoint: disk.path };
-      disk.listInFstab();
+      const [failing, unchecked] = ["failing", "unchecked"].map((name) => new LoopDisk(join(installation.dir, name)));
+      const forBoth = (expectation, withinS) =>
+        [failing, unchecked].map(({ path }) =>
+          expectation("FilesystemReadOnly", withinS, { ...WEB_1, mountpoint: path }),
+        );
+      new Fstab(installation.dir).add(unchecked);
       const host = await installation.startHost("web-1", { clock });
 
       await step("web-1 is switched off", () => host.kill(), { expect: [firing("HostLost", 180, WEB_1)] });
       await step("it stays off for 25 minutes", () => clock.speedUp(), { lastsS: 23 * MINUTE_S });
       clock.slowDown();
 
+      // One has an error during the boot. The other is left read-only, as after a failed check.
       const returnReadOnly = () => {
-        disk.remount("ro");
+        failing.causeError();
+        unchecked.unmount();
+        unchecked.mount("ro");
         host.start();
       };
-      await step("it returns with a read-only file system", returnReadOnly, {
-        expect: [resolved("HostLost", 240, WEB_1), firing("FilesystemReadOnly", 270, labels)],
+      await step("it returns with 2 read-only file systems", returnReadOnly, {
+        expect: [resolved("HostLost", 240, WEB_1), ...forBoth(firing, 270)],
       });
-      await step("that is remounted", () => disk.remount("rw"), {
-        expect: [resolved("FilesystemReadOnly", 300, labels)],
-      });
+
+      const repair = () => {
+        failing.repair();
+        unchecked.remount("rw");
+      };
+      await step("they are repaired", repair, { expect: forBoth(resolved, 300) });
     },
   },
   {
@@ -165,3 +211,22 @@ export const HOST_ROWS = [
     },
   },
 ];
+
+/** Starts web-1 with a /run of its own, in which OpenRC's runlevel says whether the system is stopping. */
+async function startOpenRcHost(installation) {
+  const openRc = join(new MemoryDisk("/run").path, "openrc");
+  mkdirSync(openRc);
+  const enterRunlevel = (name) => writeFileSync(join(openRc, "softlevel"), name);
+  enterRunlevel("default");
+  const host = await installation.startHost("web-1");
+
+  const shutDown = (runlevel) => {
+    enterRunlevel(runlevel);
+    return host.kill("SIGTERM");
+  };
+  const boot = () => {
+    enterRunlevel("default");
+    host.start();
+  };
+  return { host, shutDown, boot };
+}

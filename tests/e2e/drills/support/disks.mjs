@@ -1,9 +1,9 @@
-// File systems that a drill can fill, freeze and make read-only. They are unmounted with its mount namespace.
+// File systems that a drill can fill, freeze and break. They are unmounted with its mount namespace.
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdirSync, rmSync, statfsSync, truncateSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { appendFileSync, mkdirSync, openSync, rmSync, statfsSync, truncateSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
 import { onExit, system } from "./system.mjs";
 
 export const MIB = 1 << 20;
@@ -11,6 +11,10 @@ export const MIB = 1 << 20;
 export const FREE_MIN_BYTES = 256 * MIB;
 /** It leaves room for copies, which keep twice `free_min` free. */
 const DISK_BYTES = 1024 * MIB;
+const FILE_SYSTEMS = {
+  ext4: { mkfsArgs: ["-m", "0"], mountOptions: "errors=remount-ro" },
+  xfs: { mkfsArgs: [], mountOptions: "defaults" },
+};
 
 /** A tmpfs. Default rules cover only that of /run, so the drill's agents raise no alert for a broker's disk. */
 export class MemoryDisk {
@@ -42,16 +46,23 @@ export class MemoryDisk {
   }
 }
 
-/** ext4 on a loop device, which the kernel detaches when it is unmounted. */
+/** A file system on a loop device, which the kernel detaches when the drill ends. */
 export class LoopDisk {
-  constructor(path) {
+  /** @param {keyof FILE_SYSTEMS} type */
+  constructor(path, type = "ext4") {
     this.path = path;
+    this.type = type;
     const image = `${path}.img`;
     mkdirSync(path);
     writeFileSync(image, "");
     truncateSync(image, DISK_BYTES);
-    system("mkfs.ext4", "-q", "-m", "0", image);
-    system("mount", "-o", "loop", image, path);
+    const { mkfsArgs, mountOptions } = FILE_SYSTEMS[type];
+    system(`mkfs.${type}`, "-q", ...mkfsArgs, image);
+    system("mount", "-o", `loop,${mountOptions}`, image, path);
+
+    // While it is open, the device outlasts `unmount`.
+    this.device = system("findmnt", "--noheadings", "--output=SOURCE", path).trim();
+    openSync(this.device, "r");
 
     // The device keeps the image open. Without a name, it does not stay behind with the logs.
     rmSync(image);
@@ -93,7 +104,42 @@ export class LoopDisk {
     system("mount", "-o", `remount,${options}`, this.path);
   }
 
-  /** Makes the superblock read-only while the mount stays `rw`, as the kernel does after an error. */
+  mount(mode = "rw") {
+    system("mount", "-o", `${mode},${FILE_SYSTEMS[this.type].mountOptions}`, this.device, this.path);
+  }
+
+  unmount() {
+    system("umount", this.path);
+  }
+
+  /** Makes ext4 handle an error as it would a corrupt block: it aborts its journal, and refuses all writes. */
+  causeError() {
+    writeFileSync(`/sys/fs/ext4/${basename(this.device)}/trigger_fs_error`, "drill");
+    assert.throws(() => writeFileSync(join(this.path, "probe"), ""), { code: "EROFS" });
+  }
+
+  /** After an error, ext4 cannot be remounted writable. */
+  repair() {
+    this.unmount();
+
+    // 1 means that errors were corrected.
+    const { status, stdout } = spawnSync("e2fsck", ["-p", this.device], { encoding: "utf8" });
+    assert.ok(status === 0 || status === 1, stdout);
+    this.mount();
+  }
+
+  /** Shuts XFS down, and returns the lines that the kernel has logged for that, without those of other devices. */
+  shutDown() {
+    const readLines = () => system("sh", "-c", 'dmesg | grep -F "XFS ($0)"', basename(this.device)).split("\n");
+    const earlier = new Set(readLines());
+    system("xfs_io", "-x", "-c", "shutdown", this.path);
+    assert.throws(() => writeFileSync(join(this.path, "probe"), ""), { code: "EIO" });
+
+    const added = readLines().filter((line) => !earlier.has(line));
+    return added.map((line) => `${line.replace(/^\[.*?\] /, "")}\n`).join("");
+  }
+
+  /** Makes the superblock read-only while the mount stays `rw`, as older kernels do after an error. */
   protectSuperblock() {
     const other = `${this.path}-bound`;
     mkdirSync(other);
@@ -101,12 +147,20 @@ export class LoopDisk {
     system("mount", "-o", "remount,ro", other);
     system("umount", other);
   }
+}
 
-  /** Makes this the only entry of /etc/fstab, within the drill's mount namespace. */
-  listInFstab() {
-    const device = system("findmnt", "--noheadings", "--output=SOURCE", this.path).trim();
-    const fstab = `${this.path}.fstab`;
-    writeFileSync(fstab, `${device} ${this.path} ext4 defaults 0 2\n`);
-    system("mount", "--bind", fstab, "/etc/fstab");
+/** An /etc/fstab that only the drill's mount namespace sees. It begins empty. */
+export class Fstab {
+  #file;
+
+  constructor(dir) {
+    this.#file = join(dir, "fstab");
+    writeFileSync(this.#file, "");
+    system("mount", "--bind", this.#file, "/etc/fstab");
+  }
+
+  /** @param {LoopDisk} disk */
+  add({ device, path, type }, options = "defaults") {
+    appendFileSync(this.#file, `${device} ${path} ${type} ${options} 0 2\n`);
   }
 }

@@ -1,4 +1,4 @@
-// A drill's network, which has only the loopback interface.
+// A drill's network, which has no interface that leads out of its namespace.
 
 import { system } from "./system.mjs";
 

@@ -1,9 +1,13 @@
 // Runs the system's tools, and undoes what would outlast a drill's namespaces.
 
 import { execFileSync } from "node:child_process";
+import { fileURLToPath } from "node:url";
 
 /** Returns the program's output, and throws if it fails. */
 export const system = (program, ...args) => execFileSync(program, args, { encoding: "utf8", stdio: "pipe" });
+
+/** Returns the command for a Python script of this directory. These make the system calls that Node.js lacks. */
+export const python = (script, ...args) => ["python3", fileURLToPath(new URL(script, import.meta.url)), ...args];
 
 /**
  * Runs `undo` when the drill ends, also on an error or a signal: process-kit.mjs turns those into an exit.

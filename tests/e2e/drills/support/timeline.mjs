@@ -13,7 +13,7 @@ const HEARTBEAT_GAP_S_MAX = 45;
 const MACHINE_ALERTS = new RegExp(
   "^(Disk(Full|FullSoon|Failing|Errors|WornOut)|Memory(Exhausted|Errors)|SwapStorm|Raid(Degraded|Failed)|" +
     "FlashWornOut|LinkErrors|BondDegraded|Overheating|(Fan|PowerSupply|SystemdUnit)Failed|Undervoltage|" +
-    "LinkLost|MountUnresponsive|RunDirectoryFull|FileHandlesExhausted|HardwareNotWatched|Container.*)$",
+    "LinkLost|MountUnresponsive|FilesystemNotMounted|RunDirectoryFull|FileHandlesExhausted|HardwareNotWatched|Container.*)$",
 );
 
 /** @typedef {{ status: string, name: string, withinS: number, labels: Record<string, string> }} Expectation */
@@ -30,6 +30,7 @@ export class Timeline {
 
   #allowed;
   #isEmulated;
+  #strict;
   /** @type {Expectation[]} What all steps so far have expected. */
   #expected = [];
   /** @type {Expectation[]} What the current step still waits for. */
@@ -37,8 +38,12 @@ export class Timeline {
   #actedS = 0;
   #heartbeatS = Number.NEGATIVE_INFINITY;
 
-  /** With `isEmulated`, the agents see only a machine that the drill controls, so every alert counts. */
-  constructor(allowed, { isEmulated = false } = {}) {
+  /**
+   * With `isEmulated`, the agents see only a machine that the drill controls, so every alert counts.
+   * Otherwise, `strict` names the alerts about the machine that count.
+   */
+  constructor(allowed, { isEmulated = false, strict = [] } = {}) {
+    this.#strict = strict;
     this.#allowed = allowed;
     this.#isEmulated = isEmulated;
   }
@@ -99,7 +104,7 @@ export class Timeline {
       else this.#print(`  ${text} ${timing}`);
     } else if (this.#allowed.includes(name)) {
       this.#print(`  ${text} (allowed)`);
-    } else if (!this.#isEmulated && MACHINE_ALERTS.test(name) && !this.#expected.some(isAbout)) {
+    } else if (this.#mayBeAboutMachine(name) && !this.#expected.some(isAbout)) {
       this.#print(`  ${text} (about the test machine)`);
     } else {
       this.fail(`unexpected: ${text}`);
@@ -109,6 +114,10 @@ export class Timeline {
   fail(problem) {
     this.hasFailed = true;
     this.#print(`  PROBLEM ${problem}`);
+  }
+
+  #mayBeAboutMachine(name) {
+    return !this.#isEmulated && MACHINE_ALERTS.test(name) && !this.#strict.includes(name);
   }
 
   async #expectHeartbeat(withinS) {
