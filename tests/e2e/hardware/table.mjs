@@ -5,8 +5,9 @@
 import { EXPORTER_ROW } from "./rows/exporter.mjs";
 import { FAILURES_ROW } from "./rows/failures.mjs";
 import { HANGS_ROW } from "./rows/hangs.mjs";
+import { KERNEL_ROW } from "./rows/kernel.mjs";
 
 export const SETUPS = { qemu: { router: "strobe", brokers: 1, isEmulated: true } };
 
 /** @type {import("../drills/table.mjs").Row[]} */
-export const TABLE = [FAILURES_ROW, HANGS_ROW, EXPORTER_ROW];
+export const TABLE = [FAILURES_ROW, HANGS_ROW, EXPORTER_ROW, KERNEL_ROW];

@@ -47,6 +47,8 @@ export function buildImage() {
 export class Machine {
   /** @type {Bmc | undefined} Only in the process that has booted the machine. */
   bmc;
+  /** @type {import("../../../../viz/web/test/process-kit.mjs").Program | undefined} Likewise. */
+  qemu;
 
   #dir;
   #lastCommand = Promise.resolve();
@@ -67,8 +69,8 @@ export class Machine {
       ...networkArgs(reachesHost),
       ...machine.bmc.qemuArgs,
     ];
-    const qemu = startEmulator("qemu-system-x86_64", args, { cwd: dir });
-    await qemu.waitUntil("QEMU listens", () => existsSync(join(dir, "commands.sock")));
+    machine.qemu = startEmulator("qemu-system-x86_64", args, { cwd: dir });
+    await machine.qemu.waitUntil("QEMU listens", () => existsSync(join(dir, "commands.sock")));
     await machine.run(`
       ${SETTLE}
       modprobe --all ipmi_si ipmi_devintf
