@@ -72,15 +72,15 @@ fn a_key_is_refused_only_once_the_cluster_has_confirmed_that_it_is_unknown() {
     let mut key = String::new();
     for number in 0..6 {
         key = all[number % 2].create_key(&format!("key-{number}"), "viewer", "");
-        assert_eq!(verdict(&all[2].with_key(&key)), 200);
+        assert_eq!(verdict(&all[2].http.with_key(&key)), 200);
     }
 
     let with_ending =
-        |ending: &str| all[2].with_key(&format!("{}{ending}", key.split_at(key.len() - 8).0));
+        |ending: &str| all[2].http.with_key(&format!("{}{ending}", key.split_at(key.len() - 8).0));
     let (invalid, unheard_of) = (with_ending("00000000"), with_ending("11111111"));
     assert_eq!(verdict(&invalid), 401);
     all[..2].iter_mut().for_each(|strobe| strobe.broker.kill());
-    let known = all[2].with_key(&key);
+    let known = all[2].http.with_key(&key);
     assert_eq!(
         [known, invalid, unheard_of].map(|client| client.get(query).status),
         [200, 401, 503]
