@@ -255,11 +255,7 @@ impl RuleDefinition {
             log_lines: read_log_lines(node)?.or(read_log_lines(group)?),
             holding: holding.unwrap_or(usual_holding),
             chart_expression: condition.chart_expression.unwrap_or(chart.expression),
-            // "Value 0, threshold 1" would tell nobody anything about a stopped service, nor its opposite about a keyword.
-            threshold: chart.threshold.filter(|threshold| {
-                node.field("stopped").is_none()
-                    && (node.field("keyword").is_none() || *threshold > 0.0)
-            }),
+            threshold: chart.threshold.filter(|threshold| is_worth_telling(node, *threshold)),
             hysteresis: condition.hysteresis,
             facts,
             evaluation_fault,
@@ -357,6 +353,11 @@ pub(super) fn read_log_lines(node: &YamlNode) -> Result<Option<usize>, FileProbl
         let count = usize::try_from(value.integer()?).ok().filter(|it| *it <= LOG_LINES_MAX);
         count.ok_or_else(|| value.problem(format!("expected 0 to {LOG_LINES_MAX} lines")))
     })
+}
+
+/// "Value 0, threshold 1" would tell nobody anything about a stopped service, nor its opposite about a keyword.
+fn is_worth_telling(rule: &YamlNode, threshold: f64) -> bool {
+    rule.field("stopped").is_none() && (rule.field("keyword").is_none() || threshold > 0.0)
 }
 
 fn read_kind(node: &YamlNode) -> Result<RuleKind, FileProblem> {
