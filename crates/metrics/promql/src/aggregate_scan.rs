@@ -151,7 +151,9 @@ impl Evaluation<'_> {
         self.meter.memory.charge(label_bytes + RunningFold::bytes_for(value_count))?;
 
         let reduce = |position: ScanPosition<'_>, column: ScannedColumn<'_>| {
-            let Some(values) = column.reduce(&piece.leaf, &self.meter, position.bounds)? else {
+            let Some(values) =
+                column.reduce(&piece.leaf, &self.meter, self.notes, position.bounds)?
+            else {
                 return Ok(None);
             };
             self.meter.memory.charge(values.bytes())?;

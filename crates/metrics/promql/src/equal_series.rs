@@ -24,7 +24,8 @@ impl Evaluation<'_> {
         let mut found = Vector::new();
         let mut bounds = WindowBounds::default();
         let mut reduce = |labels, column: ScannedColumn<'_>| {
-            let Some(values) = column.reduce(&piece.leaf, &self.meter, &mut bounds)? else {
+            let Some(values) = column.reduce(&piece.leaf, &self.meter, self.notes, &mut bounds)?
+            else {
                 return Ok(());
             };
             let series = StepSeries { labels, values };

@@ -6,6 +6,7 @@
 
 use crate::deadline::WorkMeter;
 use crate::error::QueryError;
+use crate::notes::QueryNotes;
 use crate::options::ReadOptions;
 use crate::range_functions::RollupUse;
 use crate::reduce::{LeafReduction, StepReducer};
@@ -134,12 +135,22 @@ impl ScannedColumn<'_> {
         self,
         leaf: &LeafReduction,
         meter: &WorkMeter<'_>,
+        notes: &QueryNotes,
         bounds: &mut WindowBounds,
     ) -> Result<Option<StepValues>, QueryError> {
         match self {
             Self::Samples(times, values) => leaf.reduce_stored(times, values, meter, bounds),
             Self::RollupRows(rows, step_ms) => {
-                let values = reduce_rows(&RowTimeline::new(rows, step_ms), leaf, meter)?;
+                let timeline = RowTimeline::new(rows, step_ms);
+                let steps = leaf.timing.steps;
+                let looks_into_rows = !matches!(leaf.reducer, StepReducer::Window { .. })
+                    && steps.count > 1
+                    && steps.step_ms < step_ms;
+                if looks_into_rows && timeline.has_gaps(step_ms) {
+                    notes.add(GAPS_WITHIN_HOURS);
+                }
+
+                let values = reduce_rows(&timeline, leaf, meter)?;
                 Ok(Some(values).filter(StepValues::has_samples))
             }
         }
@@ -282,3 +293,5 @@ const MINUTES_SPAN_MS_MIN: i64 = 2 * HOUR_MS;
 const HOURS_SPAN_MS_MIN: i64 = 12 * HOUR_MS;
 /// A window of so many rows is little changed by a part of one.
 const LONG_WINDOW_ROWS: i64 = 10;
+const GAPS_WITHIN_HOURS: &str = "PromQL warning: a series has gaps within some of its 1-hour rollups, and is taken to \
+    exist during them, so a count of steps is too high; count_over_time and sum_over_time of the series itself are exact";

@@ -214,12 +214,13 @@ impl Evaluation<'_> {
 
         let mut found: Vector =
             self.scan_parts(&piece.parts, &piece.plan, |position, column| {
-                let values = match column.reduce(&piece.leaf, &self.meter, position.bounds)? {
-                    Some(values) => values,
-                    // Such samples may still complete a window of another source's equal series, or supersede it.
-                    None if column.has_samples() => StepValues::default(),
-                    None => return Ok(None),
-                };
+                let values =
+                    match column.reduce(&piece.leaf, &self.meter, self.notes, position.bounds)? {
+                        Some(values) => values,
+                        // Such samples may still complete a window of another source's equal series, or supersede it.
+                        None if column.has_samples() => StepValues::default(),
+                        None => return Ok(None),
+                    };
                 let series = StepSeries { labels: position.labels(), values };
                 self.meter.memory.charge(series.bytes())?;
                 Ok(Some(series))

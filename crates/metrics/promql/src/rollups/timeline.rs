@@ -50,6 +50,18 @@ impl RowTimeline {
         })
     }
 
+    /// Returns whether some row has too few samples for its time, by the count of a neighbour. Its samples are then
+    /// spread over times at which the series had none.
+    pub(crate) fn has_gaps(&self, step_ms: i64) -> bool {
+        let is_sparse = |row: &EstimatedRow, neighbour: &EstimatedRow| {
+            // One more sample allows for jitter.
+            let filled_ms = (row.count + 1) * step_ms / neighbour.count;
+            filled_ms + GAP_MS_MIN < row.bounds.end_ms - row.bounds.start_ms
+        };
+        let mut pairs = self.rows.iter().zip(self.rows.iter().skip(1));
+        pairs.any(|(earlier, later)| is_sparse(earlier, later) || is_sparse(later, earlier))
+    }
+
     /// Returns the sample that an instant selector finds at the end of `lookback`.
     pub(crate) fn newest(&self, lookback: &SampleWindow<'_>) -> Option<RowSlice<'_>> {
         let at_ms = lookback.end_ms;
@@ -210,3 +222,5 @@ fn sample_count(row: &RollupRow) -> i64 {
 
 /// Prometheus' default scrape interval, for a series with a single sample.
 const USUAL_INTERVAL_MS: i64 = 60_000;
+/// 5 % of an hour.
+const GAP_MS_MIN: i64 = 180_000;

@@ -80,3 +80,38 @@ fn a_target_that_ends_while_it_is_down_adds_no_downtime() {
     assert!(engine.notes()[0].contains("1-hour"), "{:?}", engine.notes());
     assert!((found[0].1.value - 360.0).abs() < 1.0, "{found:?}");
 }
+
+#[test]
+fn gaps_within_hours_are_warned_of_where_steps_fall_into_them() {
+    let place = Place::new("outages-gaps");
+    let config =
+        StoreConfig { raw_retention_ms: HOUR, minute_retention_ms: HOUR, ..place.config() };
+    let OpenedStore { store, mut writer, .. } = OpenedStore::open(config, T0).unwrap();
+
+    // In every third hour one target is scraped only during the first and the last 5 minutes.
+    let is_in_gap = |scrape: &i64| scrape / 240 % 3 == 1 && (20..220).contains(&(scrape % 240));
+    for (instance, has_gaps) in [("gaps", true), ("whole", false)] {
+        let scrapes = (0..24 * 240).filter(|scrape| !(has_gaps && is_in_gap(scrape)));
+        let samples = scrapes.map(|scrape| (T0 + scrape * 15_000 + 4000, 0.0)).collect();
+        let labels = Labels::of(&[("__name__", "up"), ("job", "site"), ("instance", instance)]);
+        writer.samples(&[RemoteSeries { labels, samples }]).unwrap();
+    }
+    writer.commit(T0 + 24 * HOUR).unwrap();
+    (2..6).for_each(|day| settle(&mut writer, T0 + day * 24 * HOUR + MINUTE));
+
+    for (query, is_warned) in [
+        (r#"sum_over_time((up{instance="gaps"} == bool 0)[1d:1m])"#, true),
+        ("sum_over_time(min(up)[1d:5m])", true),
+        (r#"sum_over_time((up{instance="whole"} == bool 0)[1d:1m])"#, false),
+        (r#"count_over_time(up{instance="gaps"}[1d])"#, false),
+    ] {
+        let engine = QueryEngine::new(store.clone()).for_query();
+        engine.instant(query, T0 + 24 * HOUR, &QueryLimits::usual(), Deadline::never()).unwrap();
+        let notes = engine.notes();
+        assert_eq!(
+            notes.iter().any(|note| note.contains("has gaps")),
+            is_warned,
+            "{query}: {notes:?}"
+        );
+    }
+}
