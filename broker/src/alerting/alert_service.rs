@@ -103,7 +103,8 @@ impl AlertService {
         Ok(read(dispatcher, self.peers.now().wall_ms))
     }
 
-    /// Calls `change` with the dispatcher and the time, and returns once its effects are agreed.
+    /// Calls `change` with the dispatcher and the time, and returns once its effects are agreed. On a full disk they are in
+    /// force but unsaved, which is no failure: a caller would repeat the change. See [`Self::unsaved_warning`].
     pub(crate) fn change<T>(
         &self,
         change: impl FnOnce(&mut AlertDispatcher, i64) -> T,
@@ -119,10 +120,14 @@ impl AlertService {
         let is_waiting =
             |coordinator: &AlertCoordinator| coordinator.fate(ticket) == InputFate::Waiting;
         match self.wait_while(coordinator, AGREEMENT_TIMEOUT, is_waiting).fate(ticket) {
-            InputFate::Agreed => Ok(result),
-            InputFate::Unrecorded => Err(ServiceError::unavailable(UNRECORDED)),
+            InputFate::Agreed | InputFate::Unrecorded => Ok(result),
             InputFate::Waiting | InputFate::Unknown => Err(ServiceError::unavailable(UNCONFIRMED)),
         }
+    }
+
+    /// Returns a warning if a restart would lose the latest changes.
+    pub(crate) fn unsaved_warning(&self) -> Option<String> {
+        lock(&self.coordinator).is_unrecorded().then(|| UNRECORDED.to_owned())
     }
 
     /// Like [`Self::change`] without the wait, for rules, which say it all again in the next tenure.

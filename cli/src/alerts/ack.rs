@@ -42,6 +42,7 @@ pub(crate) fn run(args: &AckArgs) -> Result<String, String> {
         .with("duration", &args.duration)
         .with("remind", &args.remind)
         .post(&args.to)?;
+    super::print_warning(&answer);
 
     Ok(match args.undo {
         true => {

@@ -75,3 +75,10 @@ pub(crate) fn run(args: &AlertsArgs) -> Result<ExitCode, String> {
     }
     Ok(ExitCode::SUCCESS)
 }
+
+/// Prints the warning that the broker has added to its answer to a change, if any.
+fn print_warning(answer: &serde_json::Value) {
+    if let Some(warning) = answer["warning"].as_str() {
+        crate::output::complain(&format!("warning: {warning}"));
+    }
+}

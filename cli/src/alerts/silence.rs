@@ -116,6 +116,7 @@ fn add(args: &NewSilenceArgs) -> Result<String, String> {
         .with("starts_ms", args.from)
         .post(&args.to)?;
 
+    super::print_warning(&silence);
     if silence["alerts"] == 0 {
         warn_of_host_label(&args.matchers);
     }

@@ -28,11 +28,17 @@ pub(crate) struct NewAck {
 #[derive(Serialize, JsonSchema)]
 pub(crate) struct AckCount {
     acknowledged: usize,
+    /// Present if the change is in force, but a restart would lose it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    warning: Option<String>,
 }
 
 #[derive(Serialize, JsonSchema)]
 pub(crate) struct UnackCount {
     unacknowledged: usize,
+    /// Present if the change is in force, but a restart would lose it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    warning: Option<String>,
 }
 
 pub(crate) fn add(
@@ -46,7 +52,7 @@ pub(crate) fn add(
     let duration_ms = parse_duration_ms("duration", form.duration.as_deref())?;
     let remind_ms = parse_duration_ms("remind", form.remind.as_deref())?;
 
-    call.services.alerts.change(|dispatcher, now_ms| {
+    let acknowledged = call.services.alerts.change(|dispatcher, now_ms| {
         // Taking an alert over from somebody else needs its id, so that a wide matcher cannot do it by accident.
         let mut alerts = find(dispatcher, &selection)?;
         if selection.fingerprints.is_empty() {
@@ -56,8 +62,9 @@ pub(crate) fn add(
         let until_ms = duration_ms.map(|duration_ms| now_ms.saturating_add(duration_ms));
         let ack = AlertAck { by, comment, at_ms: now_ms, until_ms, remind_ms };
         alerts.iter().try_for_each(|alert| dispatcher.acknowledge(*alert, ack.clone(), now_ms))?;
-        Ok(Json(AckCount { acknowledged: alerts.len() }))
-    })?
+        Ok::<_, ServiceError>(alerts.len())
+    })??;
+    Ok(Json(AckCount { acknowledged, warning: call.services.alerts.unsaved_warning() }))
 }
 
 pub(crate) fn remove(
@@ -65,11 +72,12 @@ pub(crate) fn remove(
     Form(search): Form<FiringAlertSearch>,
 ) -> Result<Json<UnackCount>, ServiceError> {
     let selection = named_alerts(call, &search)?;
-    call.services.alerts.change(|dispatcher, now_ms| {
+    let unacknowledged = call.services.alerts.change(|dispatcher, now_ms| {
         let mut alerts = find(dispatcher, &selection)?;
         alerts.retain(|alert| dispatcher.unacknowledge(*alert, now_ms));
-        Ok(Json(UnackCount { unacknowledged: alerts.len() }))
-    })?
+        Ok::<_, ServiceError>(alerts.len())
+    })??;
+    Ok(Json(UnackCount { unacknowledged, warning: call.services.alerts.unsaved_warning() }))
 }
 
 /// Leaves out the alerts that anybody but `by` has acknowledged. If none is left, the error says who is on them.

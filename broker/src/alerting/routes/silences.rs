@@ -82,6 +82,9 @@ pub(crate) struct SavedSilence {
     /// If it selects hosts but not their local exporters: the matchers of a second silence, which would.
     #[serde(skip_serializing_if = "Option::is_none")]
     exporter_matchers: Option<Vec<String>>,
+    /// Present if the change is in force, but a restart would lose it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    warning: Option<String>,
 }
 
 pub(crate) fn list(
@@ -141,7 +144,7 @@ pub(crate) fn save(
     }
 
     let exporter_matchers = matchers_for_exporters(call, &silence.matchers);
-    call.services.alerts.change(|dispatcher, now_ms| {
+    let saved = call.services.alerts.change(|dispatcher, now_ms| {
         // An edit keeps the start, since a silence with another start would be a new one.
         let old_start_ms = call.visible(dispatcher).edited_by(&silence)?.map(|old| old.starts_ms);
         silence.starts_ms = draft.starts_ms.or(old_start_ms).unwrap_or(now_ms);
@@ -163,8 +166,9 @@ pub(crate) fn save(
         let has_found =
             silence.alerts > 0 && saved.matchers.0.iter().any(|it| it.name() == "alertname");
         let exporter_matchers = exporter_matchers.filter(|_| !has_found);
-        Ok(Json(SavedSilence { silence, exporter_matchers }))
-    })?
+        Ok(SavedSilence { silence, exporter_matchers, warning: None })
+    })??;
+    Ok(Json(SavedSilence { warning: call.services.alerts.unsaved_warning(), ..saved }))
 }
 
 pub(crate) fn expire(

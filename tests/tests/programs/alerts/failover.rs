@@ -58,6 +58,13 @@ fn a_disk_that_takes_nothing_holds_back_no_message() {
     hook.wait_for("/ops", |message| message.fires("Unsaved"));
     assert!(has_metric(&strobe, "alerting_unsaved 1"));
 
+    // These take effect, so a person must not be led to repeat them.
+    strobe.command(&["silence", "add", "alertname=Other", "--comment", "work"]).unwrap();
+    strobe.command(&["ack", "alertname=Unsaved"]).unwrap();
+    let undone =
+        strobe.http.post_json("/api/strobe/v1/alerts/unack?filter=alertname%3DUnsaved", &json!({}));
+    assert!(undone.json()["warning"].as_str().unwrap().contains("cannot be saved"));
+
     std::fs::remove_dir(&log).unwrap();
     pass_a_message(&strobe, &hook, "Saved");
     strobe.broker.kill();

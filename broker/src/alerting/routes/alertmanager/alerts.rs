@@ -102,6 +102,11 @@ pub(crate) fn post(call: &ServiceCall<'_, AlertingServices>) -> Result<ApiRespon
             count - 1 - refused.count()
         ))
     })?;
+
+    // Posting an alert again does no harm, so its sender may as well go on until it is saved.
+    if let Some(why) = call.services.alerts.unsaved_warning() {
+        return Err(ServiceError::unavailable(why));
+    }
     refusal.map_or_else(
         || Ok(response::new(200, response::JSON, "")),
         |why| Err(ServiceError::invalid(why)),
