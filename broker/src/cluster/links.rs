@@ -9,6 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) struct PeerLinks {
     pub(crate) reached: Vec<u64>,
     pub(crate) unreached: Vec<u64>,
+    /// The members at whose address a broker of another fleet answers.
+    pub(crate) foreign: Vec<u64>,
 }
 
 /// Returns each pair once, with the lower id first. `links` has the brokers that have answered.
@@ -30,7 +32,14 @@ mod tests {
 
     fn broken(answers: &[(u64, &[u64], &[u64])]) -> Vec<(u64, u64)> {
         let links = Vec::from_iter(answers.iter().map(|(id, reached, unreached)| {
-            (*id, PeerLinks { reached: reached.to_vec(), unreached: unreached.to_vec() })
+            (
+                *id,
+                PeerLinks {
+                    reached: reached.to_vec(),
+                    unreached: unreached.to_vec(),
+                    foreign: Vec::new(),
+                },
+            )
         }));
         Vec::from_iter(broken_links(&links.iter().map(|(id, links)| (*id, links)).collect()))
     }

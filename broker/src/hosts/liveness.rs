@@ -16,7 +16,7 @@
 
 use foldhash::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use strobe_store::HostSample;
+use strobe_store::{AwaitedHost, HostSample};
 use strobe_wire::ids::HostId;
 use strobe_wire::message::Hello;
 use strobe_wire::schema::{Labels, STALE};
@@ -73,6 +73,9 @@ struct WatchedHost {
     heard_ms: Option<u64>,
     /// Until then it may be on its way here.
     excused_ms: u64,
+    /// Until then, samples that it has kept may be on their way.
+    awaited_ms: u64,
+    silence_ms: u64,
     state: LivenessState,
     /// The last pass that saw it.
     pass: u64,
@@ -121,6 +124,8 @@ impl LivenessTracker {
             last_seen_ms,
             heard_ms: None,
             excused_ms: now_ms + RETURN_MS,
+            awaited_ms: 0,
+            silence_ms: 0,
             state: LivenessState::Unclear,
             pass: 0,
         });
@@ -136,7 +141,8 @@ impl LivenessTracker {
             host.last_seen_ms = last_seen_ms;
         }
 
-        let silent_at_ms = host.heard_ms.map(|heard_ms| heard_ms + silence_ms_max(hello));
+        host.silence_ms = silence_ms_max(hello);
+        let silent_at_ms = host.heard_ms.map(|heard_ms| heard_ms + host.silence_ms);
         host.state = match silent_at_ms {
             Some(at_ms) if now_ms < at_ms => {
                 // The next pass is due no later than the moment at which this host would count as down.
@@ -153,7 +159,25 @@ impl LivenessTracker {
             }
             Some(_) | None => LivenessState::Down,
         };
+        match host.state {
+            LivenessState::Unclear => host.awaited_ms = now_ms + CATCH_UP_MS,
+            LivenessState::Down => host.awaited_ms = 0,
+            LivenessState::Up => {}
+        }
         host.pass = self.pass;
+    }
+
+    /// Returns the hosts of this pass whose `up` does not say whether their newest samples are missing.
+    pub(crate) fn awaited_hosts(&self) -> impl Iterator<Item = AwaitedHost> {
+        let LivenessTick { now_ms, wall_ms, .. } = self.tick;
+        let awaited = self
+            .hosts
+            .iter()
+            .filter(move |(_, host)| host.pass == self.pass && now_ms < host.awaited_ms);
+        awaited.map(move |(id, host)| {
+            let silence_ms = host.silence_ms.cast_signed();
+            AwaitedHost { host: *id, due_ms: wall_ms - silence_ms, silence_ms }
+        })
     }
 
     /// Returns the monotonic time at which the next pass is due.
@@ -287,6 +311,8 @@ const LATE_MS: u64 = 1_500;
 const START_MS: u64 = 35_000;
 /// An agent that has to find another broker, or the same again, has done so by then.
 const RETURN_MS: u64 = 15_000;
+/// An agent that has returned has delivered its ring by then.
+const CATCH_UP_MS: u64 = 5_000;
 
 #[cfg(test)]
 mod tests {

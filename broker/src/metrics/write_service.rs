@@ -35,7 +35,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::Duration;
 use strobe_promql::LabelScope;
-use strobe_store::{Durability, HostSample, RemoteSeries, SampleBatch, StoreError};
+use strobe_store::{Durability, EndedSeries, HostSample, RemoteSeries, SampleBatch, StoreError};
 
 /// Sends commands to the writer thread, and waits for their results.
 #[derive(Debug)]
@@ -247,7 +247,8 @@ impl WriteService {
         self.commit(|class, reply| WriteCommand::Samples(series, class, reply).into())
     }
 
-    fn store_batch(&self, mut batch: SampleBatch) -> Result<(), String> {
+    fn store_batch(&self, batch: SampleBatch) -> Result<(), String> {
+        let mut batch = self.intake.store.without_repeats(batch, wall_ms());
         let deadline = monotonic() + BACKFILL_WAIT;
         while batch.is_backfill() && self.intake.store.is_sealing_behind() {
             if monotonic() > deadline {
@@ -314,6 +315,14 @@ impl WriteService {
         let (reply, answer) = sync_channel(1);
         // A full queue drops `reply`, which the caller sees as a disconnected channel.
         drop(self.commands.try_send(WriteCommand::HostSamples(samples, reply).into()));
+        answer
+    }
+
+    /// Submits stale markers without waiting. Returns where the result will arrive.
+    pub(crate) fn submit_ends(&self, ended: Vec<EndedSeries>) -> Receiver<Result<(), StoreError>> {
+        let (reply, answer) = sync_channel(1);
+        // A full queue drops `reply`, which the caller sees as a disconnected channel.
+        drop(self.commands.try_send(WriterInput::Ends(ended, reply)));
         answer
     }
 

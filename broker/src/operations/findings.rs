@@ -8,7 +8,7 @@ use crate::cluster::{ClusterReport, MemberReport};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use strobe_cluster::kinds::members::MemberStage;
 use strobe_wire::limits::SHARDS;
 
@@ -109,6 +109,14 @@ pub(crate) fn of_reports(
              addresses in both directions"
         );
         push_bad(&mut found, LINK_BROKEN, &why);
+    }
+
+    for id in answers.values().flat_map(|answer| &answer.links.foreign).collect::<BTreeSet<_>>() {
+        let why = format!(
+            "a broker of another fleet answers at the address of broker {id}, which has probably started with an \
+             empty state directory: stop it, and check its --dir and its mounts"
+        );
+        push_bad(&mut found, BROKER_FOREIGN, &why);
     }
 
     // If no broker sends, that is meant, and the list of alerts says so.
@@ -379,6 +387,7 @@ const NOT_A_MEMBER: &str = "not-a-member";
 const NO_LEADER: &str = "no-leader";
 pub(crate) const BROKER_DOWN: &str = "broker-down";
 const LINK_BROKEN: &str = "link-broken";
+const BROKER_FOREIGN: &str = "broker-foreign";
 const BROKER_MUTE: &str = "broker-mute";
 pub(crate) const NO_OWNER: &str = "shards-without-owner";
 const CATCHING_UP: &str = "catching-up";

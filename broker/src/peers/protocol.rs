@@ -14,6 +14,9 @@ pub(crate) struct PageQuestion {
     /// Asks for the values of a rule's selector instead. An older broker ignores this, and returns a page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) standing: Option<String>,
+    /// Asks for the open sections of some hosts instead. An older broker ignores this, and returns a page.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) end_search: Option<String>,
 }
 
 /// Asks a broker for a page of what it has of a selection.

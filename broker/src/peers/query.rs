@@ -14,8 +14,8 @@ use strobe_promql::{
     Deadline, PeerSelection, PeerSelectionResult, PeerSelector, QueryError, QueryLimits,
 };
 use strobe_store::{
-    LabelMatcher, MatchOp, PageDepth, PageRequest, PeerParts, ScanLimits, Store, TimeRange,
-    newest_page,
+    EndSearch, LabelMatcher, MatchOp, PageDepth, PageRequest, PeerParts, ScanLimits, Store,
+    TimeRange, newest_page,
 };
 use strobe_wire::message::ApiResponse;
 
@@ -121,6 +121,23 @@ impl PeerQuery {
         copied.map(|id| (*id, "removed".to_owned())).chain(self.client.members()).collect()
     }
 
+    /// Adds to a search what the members have, or their copies.
+    pub(crate) fn join_end_search(&self, search: &mut EndSearch, deadline: Deadline<'_>) {
+        let request = search.question().and_then(|question| {
+            serde_json::to_vec(&PageQuestion { end_search: Some(question), ..empty_question() })
+        });
+        let mut on_answer = |_, body: &[u8]| {
+            search.add_answer(body);
+            Ok(None)
+        };
+        let is_in_time = request.is_ok_and(|request| {
+            self.ask_members(PATH, &request, deadline, &mut |_, _| {}, &mut on_answer).is_ok()
+        });
+        if !is_in_time || self.is_catching_up || self.has_silent_member() {
+            search.note_missing_answer();
+        }
+    }
+
     /// Returns whether neither some member nor its copy has answered.
     pub(crate) fn has_silent_member(&self) -> bool {
         !self.silent().is_empty()
@@ -153,7 +170,8 @@ impl PeerQuery {
             version,
             shares,
         };
-        let mut question = PageQuestion { wanted, labels: labels.cloned(), standing: None };
+        let mut question =
+            PageQuestion { wanted, labels: labels.cloned(), standing: None, end_search: None };
         let encode = |question: &PageQuestion| serde_json::to_vec(question).unwrap_or_default();
         let first_request = encode(&question);
 
@@ -292,7 +310,13 @@ impl MemberPatience {
 }
 
 fn standing_request(question: String) -> Vec<u8> {
-    // An older broker answers this selection instead. It matches nothing, so that costs little.
+    serde_json::to_vec(&PageQuestion { standing: Some(question), ..empty_question() })
+        .unwrap_or_default()
+}
+
+/// An older broker answers this selection in place of a question that it does not know. It matches nothing, so that
+/// costs little.
+fn empty_question() -> PageQuestion {
     let equal = |value: &str| LabelMatcher {
         name: "instance".into(),
         op: MatchOp::Equal,
@@ -307,8 +331,7 @@ fn standing_request(question: String) -> Vec<u8> {
         version: newest_page(),
         shares: true,
     };
-    serde_json::to_vec(&PageQuestion { wanted, labels: None, standing: Some(question) })
-        .unwrap_or_default()
+    PageQuestion { wanted, labels: None, standing: None, end_search: None }
 }
 
 const NOT_JOINED: &str = "this broker was restored with --alone and has not joined its cluster: the data of the other brokers is missing";

@@ -36,6 +36,8 @@ pub(super) struct AgentSessions {
     live: BTreeMap<SessionId, StreamAddress>,
     /// Spools that are being sent, each beside the live session of its connection.
     replays: BTreeSet<SessionId>,
+    /// The hosts that have begun to send their spool (`true`) or have stopped, since the store was last told.
+    pub(super) replay_changes: BTreeMap<HostId, bool>,
     /// The streams of both kinds. Every acknowledgement looks here, and a tree would cost more cache misses.
     addresses: HashMap<SessionId, StreamAddress>,
     /// The live sessions whose agents hold their frames back.
@@ -63,6 +65,7 @@ impl AgentSessions {
             live_feed,
             live: BTreeMap::new(),
             replays: BTreeSet::new(),
+            replay_changes: BTreeMap::new(),
             addresses: HashMap::default(),
             batching: BTreeSet::new(),
             next_session: 1,
@@ -179,6 +182,7 @@ impl AgentSessions {
         stream.role = StreamRole::Replay(session);
         stream.class = class;
         self.replays.insert(session);
+        self.replay_changes.extend(self.host(session).map(|host| (host, true)));
         self.addresses.insert(session, address);
         Ok(())
     }
@@ -276,6 +280,12 @@ impl AgentSessions {
             let infos = hosts.iter().filter_map(|host| self.registry.host(*host));
             self.live_feed.publish(&Vec::from_iter(infos.map(FeedUpdate::Host)));
         }
+    }
+
+    /// Counts hosts as heard whose agents reach another broker, but not this one.
+    pub(super) fn confirm_hosts_heard_elsewhere(&self, hosts: &[HostId], now_ms: i64) {
+        self.registry.all_seen(hosts.iter().copied(), now_ms);
+        hosts.iter().for_each(|host| self.registry.events().end(*host, DEPARTURE));
     }
 
     /// Passes on the new names of hosts that were renamed. Call it before the turn's batch is taken.
@@ -382,6 +392,7 @@ impl AgentSessions {
     }
 
     pub(super) fn close_replay(&mut self, session: SessionId) {
+        self.replay_changes.extend(self.host(session).map(|host| (host, false)));
         self.ingest.close(session);
         self.replays.remove(&session);
         self.addresses.remove(&session);

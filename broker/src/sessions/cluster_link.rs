@@ -23,7 +23,7 @@ use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
 use std::time::{Duration, Instant};
 use strobe_wire::ids::HostId;
-use strobe_wire::link::{Alpn, ConnId, DialMode, QuicLink};
+use strobe_wire::link::{Alpn, CloseReason, ConnId, DialMode, DistrustReason, QuicLink};
 use strobe_wire::message::{ControlMessage, Hello, frame_prefix};
 use strobe_wire::pki::{CertificateAuthority, CertificateRole, CertificateSubject};
 
@@ -60,6 +60,10 @@ struct PeerConnection {
     /// Whether the connection was open at the last check, and since when that is so.
     was_open: bool,
     changed_at: Instant,
+    /// When its port was last found closed.
+    port_closed_at: Option<Instant>,
+    /// When a broker of another fleet last answered at its address.
+    foreign_at: Option<Instant>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -185,10 +189,20 @@ impl ClusterLink {
         true
     }
 
-    /// Tells the control plane if a closed port shows that a peer has ended. Call it before [`Self::on_closed`].
-    pub(super) fn on_port_closed(&mut self, conn: ConnId) {
-        let was_reached = |id: &u64| self.peers.get(id).is_some_and(|peer| peer.was_reached);
-        if let Some(id) = self.dialled_broker(conn).filter(was_reached) {
+    /// Notes what the end of a connection says of its peer, and tells the control plane if that has ended. Call it
+    /// before [`Self::on_closed`].
+    pub(super) fn note_close_reason(&mut self, conn: ConnId, why: &CloseReason, now: Instant) {
+        let Some(id) = self.dialled_broker(conn) else { return };
+        let Some(peer) = self.peers.get_mut(&id) else { return };
+        if *why == CloseReason::Distrust(DistrustReason::BrokerForeign) {
+            peer.foreign_at = Some(now);
+        }
+        if !why.is_port_closed() {
+            return;
+        }
+
+        peer.port_closed_at = Some(now);
+        if peer.was_reached {
             log::info!("broker {id} has stopped: its port is closed");
             self.send_to_plane(PlaneCommand::Heard { from: id, bytes: Bytes::new() });
         }
@@ -328,7 +342,22 @@ impl ClusterLink {
                 .map(|(id, _)| *id)
                 .collect()
         };
-        PeerLinks { reached: settled(true), unreached: settled(false) }
+        let foreign =
+            self.peers.iter().filter(|(_, peer)| !peer.was_open && is_recent(peer.foreign_at, now));
+        PeerLinks {
+            reached: settled(true),
+            unreached: settled(false),
+            foreign: foreign.map(|(id, _)| *id).collect(),
+        }
+    }
+
+    /// Returns the brokers that have not been reached for a while, but may be running.
+    pub(super) fn cut_off_from(&self, now: Instant) -> Vec<u64> {
+        let unreached = self.peers.iter().filter(|(_, peer)| {
+            let is_stopped = is_recent(peer.port_closed_at.max(peer.foreign_at), now);
+            !peer.was_open && peer.changed_at + CUT_OFF_AFTER <= now && !is_stopped
+        });
+        unreached.map(|(id, _)| *id).collect()
     }
 
     pub(super) fn dropped_commands(&self) -> u64 {
@@ -397,6 +426,8 @@ impl PeerConnection {
             was_reached: false,
             was_open: false,
             changed_at: now,
+            port_closed_at: None,
+            foreign_at: None,
         }
     }
 
@@ -465,6 +496,11 @@ impl PeerConnection {
     }
 }
 
+/// Dials repeat several times a second, but a kernel limits how often it reports a closed port.
+fn is_recent(at: Option<Instant>, now: Instant) -> bool {
+    at.is_some_and(|at| now < at + SETTLED_AFTER)
+}
+
 /// Messages that may wait for one peer.
 const SEND_QUEUE_MAX: usize = 256;
 /// Twice the number of members that a cluster may have.
@@ -475,5 +511,7 @@ const REDIAL_AFTER: Duration = Duration::from_millis(200);
 const HANDSHAKE_MAX: Duration = Duration::from_millis(1500);
 /// When a broker stops or starts, all others have noticed it by then.
 const SETTLED_AFTER: Duration = Duration::from_secs(5);
+/// The others have elected a leader and moved this broker's shards by then, if they can.
+const CUT_OFF_AFTER: Duration = Duration::from_secs(3);
 /// The transport acknowledges what is written within a round trip plus 25 ms.
 const SILENCE_MAX: Duration = Duration::from_millis(1500);

@@ -7,7 +7,8 @@
 //!    +--> waits for a new map, at most WAIT_MAX; Redirect as soon as the owner is heard from here
 //! ```
 //!
-//! So only the owner accepts a host's frames, and no frame is stored by two brokers because its shard moved.
+//! So no frame is stored by two brokers because its shard moved. Only the owner accepts a host's frames, unless the agent
+//! [cannot reach it](super::fallback). An owner that is [cut off](super::isolation) sends its agents away too.
 //! Frames that another broker has acknowledged leave no hole here: the agent reports them in `Resume`.
 //!
 //! Outside a cluster the router is never asked to route, and stays empty.
@@ -15,6 +16,8 @@
 use super::agents::AgentSessions;
 use super::cluster_link::ClusterLink;
 use super::connections::ConnectionTable;
+use super::fallback::{FallbackSession, FallbackSessions};
+use super::isolation::IsolationProbes;
 use super::pending_acks::PendingAcks;
 use super::stream::StreamAddress;
 use super::write_pipeline::WritePipeline;
@@ -35,6 +38,9 @@ pub(super) struct HostRouter {
     leaving: BTreeMap<ConnId, LeavingSession>,
     /// The live streams of agents that were sent after their shard, until they hang up.
     dismissed: BTreeMap<ConnId, StreamAddress>,
+    pub(super) fallbacks: FallbackSessions,
+    /// `Some` while this broker is cut off.
+    isolation: Option<IsolationProbes>,
     redirects: u64,
 }
 
@@ -58,12 +64,23 @@ pub(super) struct WaitingHello {
     suspect: Option<u64>,
     /// Only a sign of life after this moment clears the suspect.
     since: Instant,
+    /// Whether the agent has been sent back to the suspect before, in vain.
+    is_repeated: bool,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 struct LeavingSession {
     session: SessionId,
     address: StreamAddress,
+    /// Set if it leaves only because this broker is cut off.
+    probe: Option<IsolationProbe>,
+}
+
+#[derive(Clone, Debug)]
+struct IsolationProbe {
+    broker: String,
+    /// Acknowledgements may wait for a copy that is cut off too, so the agent leaves without them then.
+    deadline: Instant,
 }
 
 /// An agent that has to leave this broker now.
@@ -82,15 +99,18 @@ enum HostPlacement {
 }
 
 impl HostRouter {
-    /// Routes a hello. `silent_broker` is the address that the agent left for lack of an answer.
+    /// Routes a hello. `silent_broker` is the address that the agent left for lack of an answer. `may_replace` says
+    /// whether this broker can store in place of an owner, and report to it.
     pub(super) fn route(
         &mut self,
         stream: StreamAddress,
         hello: Hello,
         silent_broker: &str,
+        may_replace: impl Fn(u64) -> bool,
         now: Instant,
     ) -> HelloRoute {
-        let suspect = match self.placement(HostId(hello.host)) {
+        let host = HostId(hello.host);
+        let suspect = match self.placement(host) {
             HostPlacement::Here => return HelloRoute::Accept(hello),
             HostPlacement::At { address, .. } if address != silent_broker => {
                 return HelloRoute::Redirect(address);
@@ -101,9 +121,78 @@ impl HostRouter {
             HostPlacement::Unknown => None,
         };
 
+        // A broker without shards is draining or full.
+        let is_repeated =
+            suspect.is_some_and(|owner| self.fallbacks.was_sent_back(host, owner, now));
+        if is_repeated && suspect.is_some_and(may_replace) && self.owned_shards() > 0 {
+            return HelloRoute::Accept(hello);
+        }
+
+        let deadline = now + WAIT_MAX;
         self.waiting
-            .insert(stream, WaitingHello { hello, deadline: now + WAIT_MAX, suspect, since: now });
+            .insert(stream, WaitingHello { hello, deadline, suspect, since: now, is_repeated });
         HelloRoute::Wait { suspect }
+    }
+
+    /// Notes that an accepted hello has got its session.
+    pub(super) fn note_welcome(
+        &mut self,
+        host: HostId,
+        session: SessionId,
+        address: StreamAddress,
+        now: Instant,
+    ) {
+        match self.placement(host) {
+            HostPlacement::At { owner, .. } => {
+                self.fallbacks.begin_stay(host, FallbackSession { session, address, owner }, now);
+            }
+            HostPlacement::Here | HostPlacement::Unknown => self.fallbacks.forget(host),
+        }
+    }
+
+    /// Marks the fallback sessions whose stay is over as leaving, and the agents that are to try one of the `unreached` brokers.
+    pub(super) fn review_sessions(
+        &mut self,
+        agents: &AgentSessions,
+        unreached: &[u64],
+        now: Instant,
+    ) {
+        let is_live = |session| agents.live().contains_key(&session);
+        for FallbackSession { session, address, .. } in self.fallbacks.end_stays(is_live, now) {
+            self.leaving.insert(address.conn, LeavingSession { session, address, probe: None });
+        }
+
+        let others_may_lead = unreached.len() > self.map.addresses.len() / 2;
+        if !others_may_lead {
+            self.isolation = None;
+            return;
+        }
+        let probes = self.isolation.get_or_insert_with(|| {
+            log::warn!("brokers {unreached:?} do not answer, and may have taken over; the agents will try them");
+            IsolationProbes::default()
+        });
+
+        let senders = agents
+            .live()
+            .keys()
+            .filter_map(|session| Some((*session, agents.ingest().sender(*session)?)));
+        for session in probes.take_due(&senders.collect::<Vec<_>>(), now) {
+            probes.sent_count += 1;
+            let broker = self.map.address(unreached[probes.sent_count % unreached.len()]);
+            let Some((address, broker)) = agents.address(session).zip(broker) else { continue };
+            let probe =
+                IsolationProbe { broker: broker.to_owned(), deadline: now + PROBE_WAIT_MAX };
+            self.leaving.entry(address.conn).or_insert(LeavingSession {
+                session,
+                address,
+                probe: Some(probe),
+            });
+        }
+    }
+
+    /// Returns the broker that owns the host's shard, unless that is this one.
+    pub(super) fn other_owner(&self, host: HostId) -> Option<u64> {
+        self.map.owner(host).map(|owner| owner.broker).filter(|owner| *owner != self.map.me)
     }
 
     /// Installs a map and marks the sessions that have to leave. Returns whether the list of brokers has
@@ -116,15 +205,23 @@ impl HostRouter {
     ) -> bool {
         let brokers_changed = self.map.addresses != map.addresses;
         self.map = map;
+        let may_keep_fallbacks = self.owned_shards() > 0;
 
         for (session, address) in agents.live() {
             let Some(host) = agents.host(*session) else { continue };
             match self.placement(host) {
+                HostPlacement::At { owner, .. }
+                    if may_keep_fallbacks && self.fallbacks.replaced_owner(host) == Some(owner) => {
+                }
                 HostPlacement::At { .. } => {
-                    let leaving = LeavingSession { session: *session, address: *address };
+                    self.fallbacks.forget(host);
+                    let leaving =
+                        LeavingSession { session: *session, address: *address, probe: None };
                     self.leaving.insert(address.conn, leaving);
                 }
                 HostPlacement::Here => {
+                    self.fallbacks.forget(host);
+
                     // If the shard came back before the agent left, what it sent meanwhile is still unread.
                     if self.leaving.remove(&address.conn).is_some() {
                         connections.mark_readable(*address);
@@ -166,7 +263,16 @@ impl HostRouter {
         let mut dismissals = Vec::new();
         for address in over {
             let Some(waiting) = self.waiting.remove(&address) else { continue };
-            let owner = self.remote_owner(HostId(waiting.hello.host)).ok_or(NO_OWNER);
+            let host = HostId(waiting.hello.host);
+            if let Some(suspect) = waiting.suspect {
+                self.fallbacks.note_sent_back(host, suspect, now);
+            }
+
+            // After a failed redirect an agent returns here. After an error it tries the next broker.
+            let owner = match waiting.is_repeated {
+                true => Err(CANNOT_REPLACE),
+                false => self.owner_address(host).ok_or(NO_OWNER),
+            };
             dismissals.push(AgentDismissal { address, owner });
         }
         dismissals
@@ -178,6 +284,7 @@ impl HostRouter {
         agents: &AgentSessions,
         pipeline: &WritePipeline,
         pending_acks: &PendingAcks,
+        now: Instant,
     ) -> Vec<AgentDismissal> {
         if self.leaving.is_empty() {
             return Vec::new();
@@ -187,12 +294,16 @@ impl HostRouter {
         let unsettled = pipeline.unsettled_sessions().chain(pending_acks.sessions());
         let unsettled: HashSet<ConnId> =
             unsettled.filter_map(|session| Some(agents.address(session)?.conn)).collect();
-        let settled = self.leaving.extract_if(.., |conn, _| !unsettled.contains(conn));
+        let settled = self.leaving.extract_if(.., |conn, leaving| {
+            !unsettled.contains(conn)
+                || leaving.probe.as_ref().is_some_and(|probe| probe.deadline <= now)
+        });
         let settled: Vec<LeavingSession> = settled.map(|(_, leaving)| leaving).collect();
 
         let mut dismissals = Vec::new();
-        for LeavingSession { session, address } in settled {
-            if let Some(owner) = agents.host(session).and_then(|host| self.remote_owner(host)) {
+        for LeavingSession { session, address, probe } in settled {
+            let owner = agents.host(session).and_then(|host| self.owner_address(host));
+            if let Some(owner) = owner.or_else(|| probe.map(|probe| probe.broker)) {
                 self.dismissed.insert(address.conn, address);
                 dismissals.push(AgentDismissal { address, owner: Ok(owner) });
             }
@@ -248,8 +359,13 @@ impl HostRouter {
         self.map.owned().filter(|(_, owner)| owner.broker == self.map.me).count()
     }
 
+    /// Returns whether another broker has to accept the host.
+    pub(super) fn belongs_elsewhere(&self, host: HostId) -> bool {
+        self.owner_address(host).is_some() && self.fallbacks.replaced_owner(host).is_none()
+    }
+
     /// Returns the address of the host's owner, if that is another broker.
-    pub(super) fn remote_owner(&self, host: HostId) -> Option<String> {
+    fn owner_address(&self, host: HostId) -> Option<String> {
         match self.placement(host) {
             HostPlacement::At { address, .. } => Some(address),
             HostPlacement::Here | HostPlacement::Unknown => None,
@@ -282,3 +398,5 @@ impl WaitingHello {
 /// How long a hello waits for an owner that answers: three heartbeats, an election and a margin.
 const WAIT_MAX: Duration = Duration::from_secs(4);
 const NO_OWNER: &str = "this host's shard currently has no owner: the brokers have not agreed on one, or have just started";
+const CANNOT_REPLACE: &str = "this broker cannot accept the host in place of its shard's owner";
+const PROBE_WAIT_MAX: Duration = Duration::from_secs(1);

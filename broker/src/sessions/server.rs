@@ -37,6 +37,7 @@ use crate::settings::durability::DurabilityClasses;
 use crate::storage::registry::HostRegistry;
 use crate::storage::remote_config::HostQuestion;
 use crate::storage::trust::REVOKED;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -44,6 +45,7 @@ use std::time::Instant;
 use strobe_journal::JournalPosition;
 use strobe_promql::CallerHandle;
 use strobe_wire::helper_threads::HelperThreads;
+use strobe_wire::ids::HostId;
 use strobe_wire::link::{DistrustReason, QuicLink};
 use strobe_wire::message::{
     ApiRequest, ApiResponse, ControlMessage, HostQuestionKind, HttpAnswer, RequestOrigin,
@@ -344,6 +346,11 @@ impl SessionServer {
             drop(self.send(address, &ControlMessage::Headers(answer.headers)));
         }
         self.answer(address, answer.response);
+    }
+
+    /// Takes the hosts that have begun to send their spool (`true`) or have stopped, since the last call.
+    pub(super) fn take_replay_changes(&mut self) -> BTreeMap<HostId, bool> {
+        std::mem::take(&mut self.agents.replay_changes)
     }
 
     pub(super) fn peer_links(&self, now: Instant) -> PeerLinks {

@@ -220,6 +220,10 @@ impl HostRegistry {
         self.lock().hosts.get(&host).map(|info| info.hello.instance.clone())
     }
 
+    pub(crate) fn last_seen_ms(&self, host: HostId) -> Option<i64> {
+        self.lock().hosts.get(&host).map(|info| info.last_seen_ms)
+    }
+
     /// Every host, by id.
     #[must_use]
     pub fn hosts(&self) -> Vec<HostInfo> {

@@ -35,6 +35,7 @@ use strobe_wire::random::SeededRandom;
 pub(crate) struct SimBroker {
     pub(crate) net: SessionServer,
     pub(crate) store: Store,
+    pub(crate) registry: HostRegistry,
     write_loop: WriteLoop,
     write_commands: VecDeque<WriteCommand>,
     write_events: VecDeque<WriteEvent>,
@@ -126,8 +127,9 @@ impl SimBroker {
 
         let mut certificates = CertificateIssuer::new(keys.authority.clone(), CERTIFICATE_LIFE_S);
         certificates.stop_issuing_own();
-        let mut net =
-            SessionServer::new(SessionParts { link, ingest, registry, hub, certificates }, now);
+        let session_parts =
+            SessionParts { link, ingest, registry: registry.clone(), hub, certificates };
+        let mut net = SessionServer::new(session_parts, now);
         net.begin_at(synced_through);
         let class = if is_copied { Durability::WalRedis } else { Durability::Wal };
         net.set_classes(Arc::new(DurabilityClasses::all(class)));
@@ -145,6 +147,7 @@ impl SimBroker {
         Ok(Self {
             net,
             store,
+            registry,
             write_loop,
             write_commands: orders,
             write_events: reports,

@@ -113,15 +113,20 @@ pub fn run_outage_with_small_rings(
     World::new(plan, keys, None, TraceSink::default()).with_small_rings().run_outage(outage_ms)
 }
 
-/// Breaks the link between the leader and each follower of three brokers for `cut_ms`. Returns how many hosts moved.
+/// Breaks each kind of link among three brokers and their agents for `cut_ms`. Returns how often hosts moved.
 ///
 /// # Panics
 /// An invariant is violated.
 #[doc(hidden)]
 #[must_use]
 pub fn run_broken_links(plan: &RunPlan, keys: &FleetKeys, cut_ms: u64) -> usize {
-    let plan =
-        RunPlan { brokers: 3, shared: RedisMode::Nothing, troubles: Vec::new(), ..plan.clone() };
+    let plan = RunPlan {
+        brokers: 3,
+        hosts: 3,
+        shared: RedisMode::Nothing,
+        troubles: Vec::new(),
+        ..plan.clone()
+    };
     World::new(plan, keys, None, TraceSink::default()).run_broken_links(cut_ms)
 }
 

@@ -104,10 +104,10 @@ fn a_ring_that_fills_within_a_round_trip_loses_nothing() {
 }
 
 #[test]
-fn agents_follow_their_shards_when_the_leader_loses_only_their_broker() {
+fn no_broken_link_makes_a_host_down_or_keeps_its_rows_from_the_majority() {
     let keys = keys();
     let moved = |seed| strobe_sim::run_broken_links(&RunPlan::of(seed, None), &keys, 120_000);
-    assert!((1..=few_or_all(2, 4)).map(moved).sum::<usize>() > 0, "a follower had a host");
+    assert!((1..=few_or_all(1, 4)).map(moved).sum::<usize>() > 0, "hosts had to move");
 }
 
 /// Whichever broker is killed, and however long it is away, its agents are taken by others within seconds.

@@ -21,13 +21,14 @@ use std::sync::mpsc::{Receiver, TryRecvError};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use strobe_cluster::kinds::{hosts, targets};
-use strobe_store::{HostSample, StoreError};
+use strobe_store::{HostSample, Store, StoreError};
 use strobe_wire::ids::HostId;
 use strobe_wire::message::HostInfo;
 use strobe_wire::shard::Shard;
 
 struct LivenessLoop {
     registry: HostRegistry,
+    store: Store,
     plane: Arc<PlaneHandle>,
     hosts: Arc<HostService>,
     net_counts: Arc<Mutex<SessionCounts>>,
@@ -77,6 +78,7 @@ pub(crate) fn start(parts: &BrokerParts, services: &HostServices) -> Result<(), 
     let now = monotonic();
     let liveness = LivenessLoop {
         registry: parts.registry.clone(),
+        store: parts.store.clone(),
         plane: Arc::clone(&parts.plane),
         hosts: Arc::clone(&services.hosts),
         net_counts: Arc::clone(&services.net_counts),
@@ -227,6 +229,8 @@ impl LivenessLoop {
                 self.tracker.observe_host(HostAccount { hello, last_seen_ms: *last_seen_ms });
             }
         });
+
+        self.store.set_awaited_hosts(self.tracker.awaited_hosts());
 
         // The next pass finds the others, and those that were lost.
         changes

@@ -6,6 +6,7 @@ pub(crate) mod discovery;
 mod grants;
 pub(crate) mod liveness;
 pub(crate) mod probes;
+mod series_ends;
 pub(crate) mod token_claims;
 
 use super::HostServices;
@@ -22,5 +23,6 @@ pub(crate) fn start(
 ) -> Result<(), BrokerError> {
     grants::start(parts, services.grants.clone())?;
     checks::start(parts, services, check_messages)?;
+    series_ends::start(parts, services)?;
     liveness::start(parts, services)
 }

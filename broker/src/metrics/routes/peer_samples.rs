@@ -23,10 +23,17 @@ pub(crate) fn answer(
     caller: &CallerHandle,
 ) -> ApiResponse {
     // Errors are bare text here, because the asking broker quotes them in its query's warnings.
-    let PageQuestion { wanted, labels, standing } = match serde_json::from_slice(body) {
+    let PageQuestion { wanted, labels, standing, end_search } = match serde_json::from_slice(body) {
         Ok(question) => question,
         Err(why) => return response::bytes(400, why.to_string()),
     };
+
+    if let Some(question) = end_search {
+        return match queries.local_store().answer_end_search(&question) {
+            Ok(answer) => response::bytes(200, answer),
+            Err(why) => response::bytes(400, why.to_string()),
+        };
+    }
 
     if let Some(question) = standing {
         // Such an answer has no room for a warning. After an empty one the asker fetches pages instead.

@@ -7,7 +7,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
 use strobe_journal::JournalPosition;
-use strobe_store::{DurableFrames, HostSample, RemoteSeries, SampleBatch, StoreError, WholeFrom};
+use strobe_store::{
+    DurableFrames, EndedSeries, HostSample, RemoteSeries, SampleBatch, StoreError, WholeFrom,
+};
 use strobe_wire::frame::SharedFrame;
 use strobe_wire::ids::{BootId, HostId};
 use strobe_wire::message::Hello;
@@ -39,6 +41,8 @@ pub(crate) enum WriterInput {
     Command(WriteCommand),
     /// Like [`WriteCommand::Samples`], for series from the table.
     Samples(SampleBatch, Durability, SyncSender<Result<(), StoreError>>),
+    /// Store a stale marker for each of these series, and reply once they are on disk.
+    Ends(Vec<EndedSeries>, SyncSender<Result<(), StoreError>>),
 }
 
 impl From<WriteCommand> for WriterInput {

@@ -125,6 +125,14 @@ impl WriteLoop {
                 };
                 self.group.reply_when_durable(appended, class, reply);
             }
+            WriterInput::Ends(ended, reply) => {
+                self.take_deferred();
+                let appended = match self.is_leaving {
+                    true => Err(StoreError::Visitor(LEAVING.to_owned())),
+                    false => self.store.end_series(&ended),
+                };
+                self.group.reply_when_durable(appended, Durability::Wal, reply);
+            }
         }
     }
 

@@ -278,6 +278,9 @@ impl NetworkLoop {
         while let Some(answer) = self.sessions.poll_peer_answer() {
             self.peers.deliver(answer.ticket, answer.response);
         }
+        for (host, has_begun) in self.sessions.take_replay_changes() {
+            self.store.set_replay(host, has_begun.then_some(now_ms));
+        }
         self.sessions.finish_turn(now, now_ms, &mut |command| {
             send_to_writer(&self.writes.commands, command);
         });

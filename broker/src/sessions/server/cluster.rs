@@ -5,14 +5,16 @@ use super::SessionServer;
 use crate::cluster::run::ClusterLinkParts;
 use crate::cluster::{PeerMessage, PlaneCommand, PlaneEvent, ShardMap};
 use crate::sessions::cluster_link::ClusterLink;
+use crate::sessions::fallback::{REPORT_PATH, REPORTED_HOSTS_MAX, encode_report};
 use crate::sessions::host_router::{AgentDismissal, HelloRoute, HostRouter};
 use crate::sessions::peer_questions::PeerAnswer;
-use crate::sessions::stream::StreamAddress;
+use crate::sessions::stream::{StreamAddress, StreamRole, StreamState};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
 use std::time::Instant;
 use strobe_wire::ids::HostId;
-use strobe_wire::message::{ApiRequest, Hello};
+use strobe_wire::message::{ApiRequest, ControlMessage, Hello};
 
 impl SessionServer {
     /// Makes this broker a member of a cluster. Its next certificate carries its id there.
@@ -107,7 +109,17 @@ impl SessionServer {
             return self.welcome(address, &hello, now, now_ms);
         };
 
-        let reply = match self.router.route(address, hello, silent_broker, now) {
+        // The hello is unchecked so far, and an agent must not make another host seem alive.
+        let host = HostId(hello.host);
+        let is_own_id =
+            self.connections.subject(address.conn).is_some_and(|subject| subject.host == host);
+        if is_own_id && !silent_broker.is_empty() {
+            self.router.fallbacks.note_search(host, now);
+        }
+
+        let may_replace =
+            |owner| self.pipeline.is_storing() && cluster.connected().any(|id| id == owner);
+        let reply = match self.router.route(address, hello, silent_broker, may_replace, now) {
             HelloRoute::Accept(hello) => {
                 let Some(hello) = self.vetted(address, hello, now_ms)? else { return Ok(()) };
 
@@ -115,10 +127,11 @@ impl SessionServer {
                 self.welcome(address, &hello, now, now_ms)?;
                 if let Ok(stream) = self.connections.stream(address) {
                     self.agents.skip_acknowledged_elsewhere(&hello, &stream.resume);
+                    self.router.note_welcome(host, stream.session()?, address, now);
                 }
                 if let Some(cluster) = &mut self.cluster {
                     // A namesake has another name in its series than it reports.
-                    let known = self.registry.host(HostId(hello.host));
+                    let known = self.registry.host(host);
                     cluster.register_host(known.as_ref().map_or(&hello, |it| &it.hello), now_ms);
                 }
 
@@ -140,7 +153,8 @@ impl SessionServer {
     pub(super) fn dismiss_agents(&mut self, now: Instant) {
         let Some(cluster) = &mut self.cluster else { return };
         let waited = self.router.dismiss_waiting(&mut self.link, cluster, now);
-        let settled = self.router.dismiss_settled(&self.agents, &self.pipeline, &self.pending_acks);
+        let settled =
+            self.router.dismiss_settled(&self.agents, &self.pipeline, &self.pending_acks, now);
 
         for AgentDismissal { address, owner } in waited.into_iter().chain(settled) {
             let redirect = owner.map(|owner| self.router.redirect(owner)).map_err(String::from);
@@ -164,6 +178,11 @@ impl SessionServer {
             }
         }
 
+        if let Some(cluster) = &self.cluster {
+            self.router.review_sessions(&self.agents, &cluster.cut_off_from(now), now);
+        }
+        self.report_live_hosts(now);
+
         // A subscription brings every live row of a peer, so there is none while no dashboard is watching.
         if !self.feeds.needs_peers() {
             self.feeds.peer_streams().into_iter().for_each(|address| self.reset_stream(address));
@@ -177,6 +196,38 @@ impl SessionServer {
                     self.feeds.subscribe_at(&mut self.link, &mut self.connections, cluster, broker)
             {
                 self.flush(address);
+            }
+        }
+    }
+
+    /// Tells other brokers which of their hosts are alive, but do not reach them.
+    fn report_live_hosts(&mut self, now: Instant) {
+        let mut by_owner: BTreeMap<u64, Vec<HostId>> = BTreeMap::new();
+        for host in self.router.fallbacks.take_report(|host| self.registry.last_seen_ms(host), now)
+        {
+            if let Some(owner) = self.router.other_owner(host) {
+                by_owner.entry(owner).or_default().push(host);
+            }
+        }
+
+        for (owner, hosts) in &by_owner {
+            for hosts in hosts.chunks(REPORTED_HOSTS_MAX) {
+                let cluster = self.cluster.as_ref();
+                let Some(address) =
+                    cluster.and_then(|cluster| cluster.open_stream(&mut self.link, *owner))
+                else {
+                    break;
+                };
+                let request = ApiRequest {
+                    method: "POST".to_owned(),
+                    path: REPORT_PATH.to_owned(),
+                    body: encode_report(hosts),
+                    ..ApiRequest::default()
+                };
+                self.connections.add_stream(address, StreamState::new(StreamRole::Unassigned));
+
+                // The next report takes the place of one that is lost.
+                drop(self.send_last(address, &ControlMessage::ApiRequest(request)));
             }
         }
     }

@@ -41,7 +41,7 @@ impl SessionServer {
         }
         let host = self.connections.subject(address.conn).ok_or("no certificate")?.host;
         let info = self.registry.host(host).filter(|info| info.connected);
-        let Some(info) = info.filter(|_| self.router.remote_owner(host).is_none()) else {
+        let Some(info) = info.filter(|_| !self.router.belongs_elsewhere(host)) else {
             // This is usual after a restart, so it is not logged.
             self.disconnect(address.conn, NO_SESSION, now);
             return Ok(());
@@ -78,7 +78,7 @@ impl SessionServer {
     /// Closes the log streams of hosts that now belong to another broker. Their agents resend there what has not been
     /// answered, so a drain needs to hand over only what was committed before this.
     pub(super) fn dismiss_log_streams(&mut self, now: Instant) {
-        for address in self.logs.streams_of(|host| self.router.remote_owner(host).is_some()) {
+        for address in self.logs.streams_of(|host| self.router.belongs_elsewhere(host)) {
             self.disconnect(address.conn, "the host now belongs to another broker", now);
         }
     }

@@ -15,6 +15,7 @@ use crate::hosts::certificates::{EnrolmentRequest, seconds};
 use crate::http::response;
 use crate::metrics::ingest::HostClock;
 use crate::sessions::agreements::JoiningBroker;
+use crate::sessions::fallback::{REPORT_PATH, decode_report};
 use crate::sessions::stream::{StreamAddress, StreamEnd, StreamRole, StreamState};
 use crate::storage::remote_config::RunningConfig;
 use crate::storage::trust::REVOKED;
@@ -66,9 +67,7 @@ impl SessionServer {
                 self.agents.on_connection_closed(&self.connections, conn, &why);
                 self.forget_connection(conn);
                 if let Some(cluster) = &mut self.cluster {
-                    if why.is_port_closed() {
-                        cluster.on_port_closed(conn);
-                    }
+                    cluster.note_close_reason(conn, &why, now);
                     cluster.on_closed(conn, now);
                 }
             }
@@ -226,6 +225,10 @@ impl SessionServer {
             }
             (Alpn::Agent, message) => self.on_agent_message(address, message, now, now_ms),
             (Alpn::Viz, message) => self.on_viz_message(address, message, on_request),
+            (Alpn::Peer, ControlMessage::ApiRequest(request)) if request.path == REPORT_PATH => {
+                self.agents.confirm_hosts_heard_elsewhere(&decode_report(&request.body), now_ms);
+                Ok(())
+            }
             (Alpn::Peer, message) => self.on_peer_message(address, message, on_request),
             (Alpn::Enrol, message) => self.on_enrol_message(address, message, now_ms),
         }

@@ -82,7 +82,11 @@ pub use names::{SampleBatch, SeriesHandle};
 #[doc(hidden)]
 pub use notices::{CUT_CAUSE, DataGap, GAP_NOTICE, NamedBytes, RetentionCut};
 pub use open::OpenedStore;
+#[doc(hidden)]
+pub use read::ended_series::{EndSearch, EndedSeries, SearchedHost};
 pub use read::handle::Store;
+#[doc(hidden)]
+pub use read::late_hosts::AwaitedHost;
 pub use read::levels::Resolution;
 #[doc(hidden)]
 pub use read::matching::CompiledMatcher;
@@ -119,6 +123,8 @@ pub use wal::durability::Durability;
 #[doc(hidden)]
 pub use wal::follower::{FollowedChunk, FollowedSample, WalFollower};
 pub use wal::report::{DurableFrames, RecoveryReport};
+#[doc(hidden)]
+pub use write::interruptions::HostInterruption;
 #[doc(hidden)]
 pub use write::name_sizes::{schema_bytes, staged_series_bytes};
 pub use write::samples::{HostSample, RemoteSeries};

@@ -1,4 +1,4 @@
-//! What people are told of data that is gone for good. Unlike a warning, a notice does not hold up rules.
+//! What people are told of data that is gone for good, or still with its host. Unlike a warning, a notice does not hold up rules.
 
 use crate::TimeRange;
 
@@ -49,3 +49,6 @@ pub const CUT_CAUSE: &str = "; the most space goes to ";
 /// Ends the text for a gap. Brokers recognise each other's by it.
 #[doc(hidden)]
 pub const GAP_NOTICE: &str = "may be missing: the broker was restored from an earlier state";
+/// Brokers recognise each other's notice by its text.
+pub(crate) const LATE_NOTICE: &str =
+    "recent samples may be missing: after an interruption, some agents have not delivered them yet";

@@ -2,6 +2,7 @@
 
 use crate::support::network::Reach;
 use crate::support::{Agents, Cluster, now};
+use nix::sys::signal::Signal;
 use std::time::Duration;
 use strobe_tests::relay::{Way, Weather};
 use strobe_tests::{pause, run, wait};
@@ -90,14 +91,86 @@ fn a_broken_link_is_named_and_makes_no_host_down() {
 
     // By now the new owners would have given up on hosts that had stayed away.
     pause(8_000);
-    let down = cluster.query(leader, "min_over_time(up[1m]) == 0").0;
-    assert!(down.is_empty(), "{down:?}");
-    assert_eq!(cluster.query(leader, "count(time() - timestamp(node_load1) < 5)").0[""], 6);
+    assert_all_are_up(&cluster, leader);
 
     cluster.heal();
     cluster.wait_until_balanced();
     agents.wait_until_all_are_heard();
     println!("{}", cluster.judge(agents));
+}
+
+/// First only the agents lose a broker, and then only the other brokers do.
+#[test]
+fn a_broker_that_some_cannot_reach_makes_no_host_down() {
+    let cluster = Cluster::behind_relays("unreached", 3);
+    let agents = Agents::start(&cluster, 6);
+    agents.wait_until_all_are_heard();
+    let busiest = (0..3).max_by_key(|at| cluster.sessions(*at)).expect("three");
+    let other = (busiest + 1) % 3;
+
+    cluster.hide_from_agents(busiest);
+    agents.wait_until_all_are_heard();
+    pause(8_000);
+    assert_all_are_up(&cluster, other);
+
+    cluster.heal();
+    wait("its agents are back", || cluster.sessions(busiest) > 0);
+    cluster.isolate(busiest, Reach::All);
+    wait("its agents have left", || cluster.sessions(busiest) == 0);
+    assert_all_are_up(&cluster, other);
+
+    cluster.heal();
+    cluster.wait_until_balanced();
+    agents.wait_until_all_are_heard();
+    println!("{}", cluster.judge(agents));
+}
+
+/// Each host loses an interface while its broker is frozen, so no broker sees both the row before that and the one after.
+#[test]
+fn series_that_end_around_a_failover_are_not_counted() {
+    let mut cluster = Cluster::start("ends", 3);
+    let agents = Agents::start(&cluster, 6);
+    let count = |cluster: &Cluster, at| {
+        cluster.query(at, "count(node_network_receive_bytes_total)").0.get("").copied()
+    };
+    let names = ["eth0", "eth1", "eth2", "eth3"];
+    agents.set_interfaces(&names);
+    wait("all interfaces are known", || count(&cluster, 0) == Some(24));
+
+    for at in 0..3 {
+        cluster.signal(at, Signal::SIGSTOP);
+        agents.set_interfaces(&names[at + 1..]);
+        agents.wait_until_all_are_heard();
+        cluster.kill(at);
+        cluster.restart(at);
+        let left = 6 * (3 - at as u64);
+        wait("the ended ones are not counted", || {
+            (0..3).all(|at| count(&cluster, at) == Some(left))
+        });
+        cluster.wait_until_balanced();
+    }
+}
+
+#[test]
+fn a_member_that_starts_with_an_empty_directory_is_named() {
+    let mut cluster = Cluster::start("emptied", 3);
+    cluster.lose(2);
+    cluster.brokers[2].begin();
+    wait("the others name it", || {
+        let (_, said, _) = run("strobe", &["cluster", "doctor", "--dir", &cluster.dir(0)]);
+        said.split_whitespace()
+            .collect::<Vec<_>>()
+            .join(" ")
+            .contains("another fleet answers at the address of broker 3")
+    });
+}
+
+/// Checks that no host has been reported as down, and that the samples of all arrive.
+fn assert_all_are_up(cluster: &Cluster, at: usize) {
+    let fresh = "count(time() - timestamp(node_load1) < 3)";
+    wait("all hosts have fresh samples", || cluster.query(at, fresh).0.get("") == Some(&6));
+    let down = cluster.query(at, "min_over_time(up[2m]) == 0").0;
+    assert!(down.is_empty(), "{down:?}");
 }
 
 /// One datagram in twenty is lost, some come twice, and each is up to 200 ms late by itself, so that nothing is

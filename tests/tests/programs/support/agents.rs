@@ -15,7 +15,7 @@ use strobe_wire::settings::Settings;
 pub(crate) struct Agents {
     agents: Arc<Mutex<Vec<Agent>>>,
     hosts: Vec<HostId>,
-    _folder: Folder,
+    folder: Folder,
 }
 
 impl Agents {
@@ -51,11 +51,21 @@ impl Agents {
             id.expect("an id").parse().expect("an id")
         };
         let hosts = (0..count).map(host).collect();
-        Self { agents: Arc::new(Mutex::new(agents)), hosts, _folder: folder }
+        Self { agents: Arc::new(Mutex::new(agents)), hosts, folder }
     }
 
     pub(crate) fn hosts(&self) -> Vec<HostId> {
         self.hosts.clone()
+    }
+
+    /// Gives each host these network interfaces.
+    pub(crate) fn set_interfaces(&self, names: &[&str]) {
+        let lines = names.iter().map(|name| format!("{name}:{}\n", " 1".repeat(16)));
+        let text = format!("Inter-|\n face |\n{}", lines.collect::<String>());
+        for number in 0..self.hosts.len() {
+            let path = self.folder.path().join(format!("{number}/proc/net/dev"));
+            std::fs::write(path, &text).expect("writable");
+        }
     }
 
     /// Each has been acknowledged something new.

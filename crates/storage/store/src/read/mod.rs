@@ -4,24 +4,28 @@
 //! in [`peer_parts`], and reads them together with its own data.
 
 pub(crate) mod block_cache;
+pub(crate) mod ended_series;
 mod finder;
 pub(crate) mod follow;
 pub(crate) mod followed_part;
 mod foreign_scan;
 pub(crate) mod handle;
 mod index_search;
+pub(crate) mod late_hosts;
 mod late_scan;
 pub(crate) mod levels;
 mod listed_parts;
 mod literal_set;
 pub(crate) mod matching;
 pub(crate) mod names;
+mod open_sections;
 pub(crate) mod page;
 pub(crate) mod page_format;
 mod peer_horizon;
 pub(crate) mod peer_parts;
 mod presence;
 mod relocation;
+mod repeated_samples;
 pub(crate) mod rollup_merge;
 mod rollup_rows;
 pub(crate) mod rollup_scan;

@@ -54,6 +54,7 @@ impl Store {
 
         let selected_at = Revision::next();
         let places = self.places_for(&compiled, range);
+        self.warn_of_late_hosts(&places.sources, &compiled, range);
 
         // Everything is counted first, so that too wide a selection is refused before its lists are built.
         let find = |sources: &[Arc<SeriesSource>]| -> Result<FoundSources<'_>, StoreError> {

@@ -3,7 +3,7 @@
 use super::listing::SourceListing;
 use super::visibility::{OtherReaders, RedisView, VisibleStores};
 use crate::TimeRange;
-use crate::notices::{CUT_NOTICE, GAP_NOTICE};
+use crate::notices::{CUT_NOTICE, GAP_NOTICE, LATE_NOTICE};
 use crate::read::snapshot::StoreSnapshot;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -55,7 +55,8 @@ impl QueryStats {
     pub(crate) fn warn(&self, text: String) {
         self.with(|inner| {
             // Another broker's notices come among its warnings.
-            let is_notice = text.contains(CUT_NOTICE) || text.contains(GAP_NOTICE);
+            let is_notice =
+                [CUT_NOTICE, GAP_NOTICE, LATE_NOTICE].iter().any(|notice| text.contains(notice));
             let texts = if is_notice { &mut inner.notices } else { &mut inner.warnings };
             if texts.len() < WARNINGS_MAX {
                 texts.insert(text);

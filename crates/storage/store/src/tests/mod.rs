@@ -3,6 +3,7 @@
 mod derived_series;
 mod expiry;
 mod head_reads;
+mod interruptions;
 mod last_values;
 mod parallel_commits;
 mod repeats;

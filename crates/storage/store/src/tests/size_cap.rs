@@ -1,7 +1,7 @@
 //! After a backfill of 30 days into a store of 16 MiB, 4 of 86,400 samples remained, and no rollup.
 
 use super::totals::{ClockedStore, DAY_MS, HOUR_MS};
-use crate::test_fixtures::{ALL, LIMITS, Place, T0};
+use crate::test_fixtures::{ALL, LIMITS, Place, T0, dump};
 use crate::*;
 use proptest::prelude::*;
 use strobe_wire::schema::Labels;
@@ -93,6 +93,32 @@ fn a_backfill_is_thinned_from_its_old_end_and_from_fine_to_coarse() {
             clocked.pass(0);
         }
     }
+}
+
+#[test]
+fn a_backfill_that_is_sent_again_displaces_nothing() {
+    let [raw, minutes, hours] = full_sizes(INTERVAL_MS);
+    let place = Place::new("cap-resend");
+    let mut clocked = open(&place, NOW_MS, raw + raw / 4 + minutes + hours);
+    write(&mut clocked, NOW_MS - 30 * DAY_MS, NOW_MS, INTERVAL_MS);
+    rest(&mut clocked);
+
+    // All is sent again, with one new sample.
+    let mut stored = dump(&clocked.store);
+    stored[0].1.push((NOW_MS + 1, 0));
+    let mut batch = SampleBatch::default();
+    for (labels, samples) in &stored {
+        let handle =
+            clocked.store.series_handle(labels.0.iter().map(|(name, value)| (&**name, &**value)));
+        batch.push(handle, samples.iter().map(|&(time_ms, bits)| (time_ms, f64::from_bits(bits))));
+    }
+    let batch = clocked.store.without_repeats(batch, clocked.now_ms);
+    clocked.writer.append_batch(batch, Durability::Wal).unwrap();
+    clocked.writer.commit(clocked.now_ms).unwrap();
+    rest(&mut clocked);
+
+    assert_eq!(days_left(&clocked.store), [30, 30]);
+    assert!(dump(&clocked.store) == stored);
 }
 
 #[test]

@@ -13,6 +13,7 @@ use std::cell::RefCell;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 use strobe_wire::frame::{BurstView, FrameHeader, FramePayload, OpenedFrame, RowView, SharedFrame};
+use strobe_wire::ids::HostId;
 use strobe_wire::schema::{Labels, Schema};
 use strobe_wire::score::ScoreSection;
 
@@ -46,7 +47,7 @@ impl StoreState {
                 self.apply_frame(&source, &schema, &frame.view(), from_ms)
             }
             PendingWrite::HeaderOnly(source, header) => {
-                source.write().coverage.note(&header);
+                source.write().note_frame(&header);
                 0
             }
             PendingWrite::Samples(record) => self.apply_samples(record, from_ms),
@@ -65,7 +66,7 @@ impl StoreState {
         frame: &OpenedFrame<'_>,
         from_ms: i64,
     ) -> u64 {
-        source.write().coverage.note(&frame.header);
+        source.write().note_frame(&frame.header);
         self.index_guests(source, frame.header.schema.0, schema);
 
         match frame.payload {
@@ -78,6 +79,7 @@ impl StoreState {
     fn apply_samples(&self, record: SamplesRecord, from_ms: i64) -> u64 {
         let source = self.source(record.source);
         let end = record.samples.last().filter(|_| stale_markers::is_host_down(&record)).copied();
+        let is_up_series = stale_markers::is_up_series(&record);
         let key = self.names().key(NameRef::Plain(&record.name, &record.labels));
         let mut samples = record.samples;
         samples.retain(|sample| from_ms <= sample.0);
@@ -90,6 +92,9 @@ impl StoreState {
             let schemas = &self.schemas;
             StaleMarking { source, state: &mut state, seals, spill, schemas }
                 .end(time_ms, |_, _| true);
+        }
+        if is_up_series {
+            self.follow_up(&mut state, HostId(source.id), end.map(|(time_ms, _)| time_ms));
         }
 
         let incoming = IncomingSamples { key: &key, slot: 0, samples: &samples, seals };
@@ -156,6 +161,8 @@ impl StoreState {
 
         let id = frame.header.schema.0;
         let mut state = source.write();
+        self.follow_row(&mut state, &frame.header, time_ms);
+        let resumed_ms = state.continuity.as_ref().map_or(i64::MIN, |frames| frames.resumed_ms);
         let seals = self.seals.load(Ordering::Relaxed);
         let spill = &self.spill;
         let (source_id, schemas) = (source.id, &self.schemas);
@@ -182,7 +189,13 @@ impl StoreState {
                 push(row);
                 // Only the newest row can show that a column has ended; a late one cannot.
                 if section.span.end_ms < time_ms {
-                    stale_markers::end_columns(section, row);
+                    stale_markers::end_columns(section, row, resumed_ms);
+
+                    // The distance across an interruption says nothing of the section's pace.
+                    if resumed_ms <= section.span.end_ms {
+                        let step_ms = time_ms.saturating_sub(section.span.end_ms);
+                        section.step_ms = u32::try_from(step_ms).unwrap_or(0);
+                    }
                 }
                 section.rows.append(row);
             });

@@ -3,6 +3,7 @@
 //! Each source has a lock of its own. Remote-write series are staged first, and become rows of sections
 //! where they share their times ([`super::remote_staging`]).
 
+use super::interruptions::FrameContinuity;
 use super::remote_staging::RemoteStaging;
 use super::rest_directory::RestDirectory;
 use super::resting::{DirectoryLink, RestingSections};
@@ -48,6 +49,8 @@ pub(crate) struct SourceState {
     pub(crate) coverage: FrameCoverage,
     /// The newest boot of its agent from which a row has arrived.
     pub(crate) boot: BootId,
+    /// Boxed, since only hosts have it, and most sources are none.
+    pub(crate) continuity: Option<Box<FrameContinuity>>,
 }
 
 /// A section without its names.

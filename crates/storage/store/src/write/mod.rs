@@ -6,6 +6,7 @@
 mod active_series;
 pub(crate) mod apply;
 pub(crate) mod head;
+pub(crate) mod interruptions;
 pub(crate) mod latest_rows;
 pub(crate) mod name_memory;
 pub(crate) mod name_sizes;
@@ -21,6 +22,6 @@ mod seal_boundary;
 pub(crate) mod section;
 pub(crate) mod source_placement;
 pub(crate) mod spill;
-mod stale_markers;
+pub(crate) mod stale_markers;
 pub(crate) mod writer;
 pub(crate) mod young;

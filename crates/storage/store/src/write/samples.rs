@@ -7,9 +7,9 @@ use crate::labels::{INSTANCE, METRIC_NAME, full_labels, remote_id};
 use crate::labels::{RemoteIdentity, SeriesName, split_remote};
 use crate::names::{SampleBatch, SeriesHandle};
 use crate::wal::series_records::LoggedSeries;
-use crate::{Durability, StoreError, StoreWriter, wal};
+use crate::{Durability, EndedSeries, StoreError, StoreWriter, wal};
 use strobe_wire::ids::HostId;
-use strobe_wire::schema::Labels;
+use strobe_wire::schema::{Labels, STALE};
 use strobe_wire::sync::lock;
 
 /// Samples of one series that came by remote-write.
@@ -122,6 +122,23 @@ impl StoreWriter {
             self.log_labels(host.0)?;
             let series = SeriesName { name: name.clone(), labels: Labels::default() };
             self.append_samples(host.0, &series, &[(*time_ms, *value)], Durability::Wal)?;
+        }
+        Ok(())
+    }
+
+    /// Appends a stale marker to each of these series.
+    ///
+    /// # Errors
+    /// As [`StoreWriter::frame`].
+    #[doc(hidden)]
+    pub fn end_series(&mut self, ended: &[EndedSeries]) -> Result<(), StoreError> {
+        self.check_backlog()?;
+        for EndedSeries { host, time_ms, names } in ended {
+            self.log_labels(host.0)?;
+            let marker = [(*time_ms, f64::from_bits(STALE))];
+            for name in names {
+                self.append_samples(host.0, name, &marker, Durability::Wal)?;
+            }
         }
         Ok(())
     }

@@ -32,8 +32,10 @@ pub(crate) struct HeadSection {
     /// Every column has its own times (remote-write).
     pub(crate) has_own_times: bool,
     pub(crate) phase: SectionPhase,
-    /// Which columns had a value in the newest row. Kept only where a missing value ends a series.
+    /// Which columns had a value in an agent's newest row. Empty after a marker, and if that is unknown.
     pub(crate) last_valid: Vec<u8>,
+    /// The time between an agent's two newest rows, or 0 if that is unknown.
+    pub(crate) step_ms: u32,
     /// From the first to the last sample, sealed ones included.
     pub(crate) span: TimeRange,
     /// Changes with every row that is not later than all before it.
@@ -101,6 +103,7 @@ impl HeadSection {
             has_own_times: schema.section() == REMOTE_SECTION,
             phase: SectionPhase::Unknown,
             last_valid: Vec::new(),
+            step_ms: 0,
             span: TimeRange::EMPTY,
             revision: Revision::next(),
             sealed_ms: i64::MIN,

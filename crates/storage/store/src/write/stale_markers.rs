@@ -14,6 +14,8 @@
 //!
 //! After an outage the newest rows come first, and the spooled ones late. Those end only each other. A boot's
 //! sections end when the next boot began, however much later that is heard of.
+//!
+//! What has ended while this store did not hear the host is found [afterwards](super::interruptions).
 
 use super::head::SourceState;
 use super::packed_rows::complete_bitmap;
@@ -227,7 +229,7 @@ impl StaleMarking<'_> {
 }
 
 /// Returns the time in a boot's id, by its host's clock.
-fn began_ms(boot: BootId) -> i64 {
+pub(crate) fn began_ms(boot: BootId) -> i64 {
     i64::try_from(boot.0 >> BOOT_RANDOM_BITS).unwrap_or(0)
 }
 
@@ -238,25 +240,38 @@ fn is_before(boot: BootId, time_ms: i64) -> bool {
 }
 
 fn add_marker(section: &mut HeadSection, time_ms: i64, seals: u64) {
+    if section.span.end_ms <= time_ms {
+        section.last_valid.clear();
+    }
     let columns = section.schema.width();
     section.boundary.note(seals, section.rows.len());
     section.rows.push(time_ms, &vec![STALE; columns], &complete_bitmap(columns));
     section.widen(time_ms, time_ms);
 }
 
+/// Returns whether the record has a host's `up`.
+pub(crate) fn is_up_series(record: &wal::SamplesRecord) -> bool {
+    record.name == "up" && record.labels.0.is_empty()
+}
+
 /// Returns whether the record ends with an `up` that is 0 (the host is silent) or stale (it is gone).
 pub(crate) fn is_host_down(record: &wal::SamplesRecord) -> bool {
     let last = record.samples.last().map(|sample| sample.1);
     let is_end = last.is_some_and(|raw| raw == STALE || f64::from_bits(raw) == 0.0);
-    is_end && record.name == "up" && record.labels.0.is_empty()
+    is_end && is_up_series(record)
 }
 
 /// Marks the columns of an arriving `row` as stale that have no value, but had one in the section's last row.
-pub(crate) fn end_columns(section: &mut HeadSection, row: &mut RowTable) {
+/// `resumed_ms` is the end of the host's last interruption.
+pub(crate) fn end_columns(section: &mut HeadSection, row: &mut RowTable, resumed_ms: i64) {
     // Processes and cgroups are chosen periodically, and a dead one's columns stay until then. In other
-    // sections a missing value may only mean that it was read too late.
-    if !["process", "cgroup"].contains(&first_word(section.schema.section())) {
-        return;
+    // sections a missing value may only mean that it was read too late, and the agent sends the marker itself.
+    // That row may have been missed in an interruption.
+    let name = section.schema.section();
+    let absence_is_end = ["process", "cgroup"].contains(&first_word(name))
+        || section.span.end_ms < resumed_ms && !is_occasional(name);
+    if !absence_is_end {
+        section.last_valid.clear();
     }
 
     let valid = &row.valid;
@@ -279,7 +294,7 @@ pub(crate) fn end_columns(section: &mut HeadSection, row: &mut RowTable) {
 }
 
 /// Returns whether the section's rows are pushed or describe events. Absence from such a row means nothing.
-fn is_occasional(section: &str) -> bool {
+pub(crate) fn is_occasional(section: &str) -> bool {
     ["write", "socket", "burst", "bursts", "burst_top"].contains(&first_word(section))
 }
 
@@ -291,7 +306,7 @@ fn first_word(section: &str) -> &str {
 /// See [`BootId::begun`].
 const BOOT_RANDOM_BITS: u32 = 80;
 /// How far back a query looks for a series' last sample.
-const LOOKBACK_MS: u64 = 300_000;
+pub(crate) const LOOKBACK_MS: u64 = 300_000;
 
 #[cfg(test)]
 mod tests {

@@ -1,0 +1,157 @@
+//! Accepts the agents that cannot reach the owner of their shard, although this broker can.
+//!
+//! ```text
+//!  hello: "the owner is silent" ──▶ sent back ── the same again ──▶ fallback session ── after its stay ──▶ sent back
+//! ```
+//!
+//! Such a host's samples and lines are stored here, where queries find them like those of a host that has moved. Its shard
+//! stays, since the owner's other agents may be well. The owner still writes the host's `up`, and is told twice a second
+//! that the host is alive. Each stay is twice as long as the one before, because a failed return delays the host's rows.
+//!
+//! There is at most one record for each host with a certificate.
+
+use super::stream::StreamAddress;
+use crate::metrics::ingest::SessionId;
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+use strobe_wire::ids::HostId;
+
+/// The hosts whose agents have lately failed to reach a broker.
+#[derive(Debug, Default)]
+pub(super) struct FallbackSessions {
+    visits: BTreeMap<HostId, HostVisit>,
+    reported_at: Option<Instant>,
+}
+
+/// A session that is accepted in place of another broker.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct FallbackSession {
+    pub(super) session: SessionId,
+    pub(super) address: StreamAddress,
+    pub(super) owner: u64,
+}
+
+#[derive(Debug)]
+struct HostVisit {
+    /// When its agent was last here without a session, or left a fallback session.
+    searching_at: Instant,
+    /// When it was last sent to an owner that it had found silent, and which one.
+    sent_back: Option<(Instant, u64)>,
+    /// Its session, and when that is to end.
+    fallback: Option<(FallbackSession, Instant)>,
+    next_stay: Duration,
+    /// The time of its last frame at the last report.
+    reported_seen_ms: Option<i64>,
+}
+
+impl FallbackSessions {
+    /// Notes that a host's agent is alive, and has found some broker silent.
+    pub(super) fn note_search(&mut self, host: HostId, now: Instant) {
+        let new = || HostVisit {
+            searching_at: now,
+            sent_back: None,
+            fallback: None,
+            next_stay: STAY_MIN,
+            reported_seen_ms: None,
+        };
+        self.visits.entry(host).or_insert_with(new).searching_at = now;
+    }
+
+    /// Notes that an agent is sent to an owner that it has found silent.
+    pub(super) fn note_sent_back(&mut self, host: HostId, owner: u64, now: Instant) {
+        if let Some(visit) = self.visits.get_mut(&host) {
+            visit.sent_back = Some((now, owner));
+        }
+    }
+
+    /// Returns whether the host has lately been sent back to this owner.
+    pub(super) fn was_sent_back(&self, host: HostId, owner: u64, now: Instant) -> bool {
+        let sent_back = self.visits.get(&host).and_then(|visit| visit.sent_back);
+        sent_back.is_some_and(|(at, to)| to == owner && now < at + REMEMBERED)
+    }
+
+    /// Begins the stay of a host that [was sent back](Self::was_sent_back).
+    pub(super) fn begin_stay(&mut self, host: HostId, fallback: FallbackSession, now: Instant) {
+        let Some(visit) = self.visits.get_mut(&host) else { return };
+        if visit.next_stay == STAY_MIN {
+            log::info!("host {host} cannot reach broker {}, and is accepted here", fallback.owner);
+        }
+        visit.fallback = Some((fallback, now + visit.next_stay));
+        visit.next_stay = (visit.next_stay * 2).min(STAY_MAX);
+    }
+
+    /// Forgets a host that belongs to this broker.
+    pub(super) fn forget(&mut self, host: HostId) {
+        self.visits.remove(&host);
+    }
+
+    /// Returns the owner in whose place a host is accepted.
+    pub(super) fn replaced_owner(&self, host: HostId) -> Option<u64> {
+        self.visits.get(&host)?.fallback.map(|(fallback, _)| fallback.owner)
+    }
+
+    /// Ends the stays that are over, and returns their sessions, whose agents have to be sent back.
+    pub(super) fn end_stays(
+        &mut self,
+        is_live: impl Fn(SessionId) -> bool,
+        now: Instant,
+    ) -> Vec<FallbackSession> {
+        let mut leaving = Vec::new();
+        for visit in self.visits.values_mut() {
+            visit.fallback.take_if(|(fallback, _)| !is_live(fallback.session));
+            if let Some((fallback, _)) = visit.fallback.take_if(|(_, until)| *until <= now) {
+                visit.searching_at = now;
+                visit.sent_back = Some((now, fallback.owner));
+                leaving.push(fallback);
+            }
+        }
+        self.visits
+            .retain(|_, visit| visit.fallback.is_some() || now < visit.searching_at + REMEMBERED);
+        leaving
+    }
+
+    /// Returns the hosts that their owners should count as heard now, if a report is due. `last_seen_ms` gives the time
+    /// of a host's last frame here.
+    pub(super) fn take_report(
+        &mut self,
+        last_seen_ms: impl Fn(HostId) -> Option<i64>,
+        now: Instant,
+    ) -> Vec<HostId> {
+        if self.reported_at.is_some_and(|at| now < at + REPORT_EVERY) {
+            return Vec::new();
+        }
+        self.reported_at = Some(now);
+
+        let mut alive = Vec::new();
+        for (host, visit) in &mut self.visits {
+            let is_alive = if visit.fallback.is_some() {
+                let seen_ms = last_seen_ms(*host);
+                std::mem::replace(&mut visit.reported_seen_ms, seen_ms) != seen_ms
+            } else {
+                now < visit.searching_at + SEARCH_MAX
+            };
+            alive.extend(is_alive.then_some(*host));
+        }
+        alive
+    }
+}
+
+/// Encodes the body of a report.
+pub(super) fn encode_report(hosts: &[HostId]) -> Vec<u8> {
+    hosts.iter().flat_map(|host| host.0.to_le_bytes()).collect()
+}
+
+pub(super) fn decode_report(body: &[u8]) -> Vec<HostId> {
+    body.as_chunks().0.iter().map(|bytes| HostId(u128::from_le_bytes(*bytes))).collect()
+}
+
+/// Tells an owner which of its hosts are alive. The network loop handles it, and nothing is answered.
+pub(super) const REPORT_PATH: &str = "/peer/v1/live-hosts";
+/// 64 KiB.
+pub(super) const REPORTED_HOSTS_MAX: usize = 4096;
+const REPORT_EVERY: Duration = Duration::from_millis(500);
+/// A handshake that times out, and the longest wait of an agent before its next attempt.
+const SEARCH_MAX: Duration = Duration::from_secs(10);
+const REMEMBERED: Duration = Duration::from_secs(30);
+const STAY_MIN: Duration = Duration::from_secs(5);
+const STAY_MAX: Duration = Duration::from_secs(60);

@@ -1,0 +1,103 @@
+//! Tells a query that it lacks samples which their hosts still have.
+//!
+//! After an outage of a broker, `up` keeps its last value until each agent has had time to return, and an agent that has
+//! returned sends its spool last. Meanwhile an answer about such a host has a notice, which does not hold up rules.
+
+use super::finder::SeriesFinder;
+use super::matching::CompiledMatcher;
+use crate::notices::LATE_NOTICE;
+use crate::write::head::{SeriesSource, SourceState};
+use crate::write::stale_markers::LOOKBACK_MS;
+use crate::{Store, TimeRange};
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex};
+use strobe_wire::ids::HostId;
+use strobe_wire::sync::lock;
+
+/// A host that is not known to be up or down, or has only just been heard.
+#[doc(hidden)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct AwaitedHost {
+    pub host: HostId,
+    /// It is late unless it has a row after this time.
+    pub due_ms: i64,
+    /// The longest usual time between two of its rows.
+    pub silence_ms: i64,
+}
+
+/// Both maps are by source. A query clones their `Arc`s, so that nobody waits for it.
+#[derive(Debug, Default)]
+pub(crate) struct LateHosts {
+    awaited: Mutex<Arc<HashMap<u128, AwaitedHost>>>,
+    /// When each began to send its spool.
+    replays_began_ms: Mutex<Arc<HashMap<u128, i64>>>,
+}
+
+impl Store {
+    /// Replaces the hosts whose newest samples may still come.
+    #[doc(hidden)]
+    pub fn set_awaited_hosts(&self, hosts: impl Iterator<Item = AwaitedHost>) {
+        let by_source = hosts.map(|awaited| (awaited.host.0, awaited)).collect();
+        *lock(&self.shared.late_hosts.awaited) = Arc::new(by_source);
+    }
+
+    /// Records when a host began to send its spool, or that it has finished.
+    #[doc(hidden)]
+    pub fn set_replay(&self, host: HostId, began_ms: Option<i64>) {
+        let mut replays = lock(&self.shared.late_hosts.replays_began_ms);
+        match began_ms {
+            Some(began_ms) => Arc::make_mut(&mut replays).insert(host.0, began_ms),
+            None => Arc::make_mut(&mut replays).remove(&host.0),
+        };
+    }
+
+    /// Adds a notice if one of these sources has matching series, whose samples within `range` are still to come.
+    pub(super) fn warn_of_late_hosts(
+        &self,
+        sources: &[Arc<SeriesSource>],
+        matchers: &[CompiledMatcher],
+        range: TimeRange,
+    ) {
+        let awaited = Arc::clone(&lock(&self.shared.late_hosts.awaited));
+        let replays = Arc::clone(&lock(&self.shared.late_hosts.replays_began_ms));
+        if awaited.is_empty() && replays.is_empty() {
+            return;
+        }
+
+        for source in sources {
+            let awaited = awaited.get(&source.id);
+            let is_replaying =
+                replays.get(&source.id).is_some_and(|began_ms| range.start_ms < *began_ms);
+            if awaited.is_none() && !is_replaying {
+                continue;
+            }
+            let Some(last_ms) = last_row_ms(&source.read()) else { continue };
+            let is_late = awaited.is_some_and(|host| {
+                last_ms < host.due_ms && last_ms.saturating_add(host.silence_ms) < range.end_ms
+            });
+
+            // The range may lie wholly within the gap, so the series are those of the host's last rows.
+            let recent = TimeRange::new(last_ms.saturating_sub_unsigned(LOOKBACK_MS), i64::MAX);
+            let has_matches = || {
+                let mut finder =
+                    SeriesFinder::new(&self.shared.schemas, matchers, recent, usize::MAX);
+                // The only error is that of the limit.
+                finder.find_and_count(vec![Arc::clone(source)]).is_ok_and(|found| !found.is_empty())
+            };
+            if (is_late || is_replaying) && has_matches() {
+                return self.note(LATE_NOTICE.to_owned());
+            }
+        }
+    }
+}
+
+/// Returns the time of an agent's last row, unless it has none here or is known to be down.
+fn last_row_ms(state: &SourceState) -> Option<i64> {
+    if state.is_down() {
+        return None;
+    }
+    let active = state.sections.values().filter(|section| !section.is_remote());
+    let resting = state.resting.values().filter(|section| !section.is_remote);
+    let spans = active.map(|section| section.span).chain(resting.map(|section| section.span));
+    spans.map(|span| span.end_ms).max()
+}
