@@ -1,6 +1,6 @@
 // Brokers die, hang, or lose contact with each other.
 
-import { healPartition, partition } from "../support/network.mjs";
+import { breakLinks, healPartition, hideFromAgents, partition } from "../support/network.mjs";
 import { drainQueue, jamQueue } from "../support/queue.mjs";
 import { firing, resolved } from "../support/timeline.mjs";
 
@@ -100,6 +100,35 @@ export const CLUSTER_ROWS = [
       runLeaderLoss(installation, step, { failure: "the leader is cut off", fail: partition, repair: healPartition }),
   },
   {
+    name: "link-breaks",
+    setups: ["strobe-3"],
+    minutes: 6,
+    allowed: ["NoLeader", "StrobeRuleDataIncomplete", "DataHasOneCopy"],
+    run: (installation, step) => runBrokenLinks(installation, step, ({ leader }) => [leader]),
+  },
+  {
+    name: "follower-loses-brokers",
+    setups: ["strobe-3"],
+    minutes: 6,
+    allowed: ["NoLeader", "StrobeRuleDataIncomplete", "DataHasOneCopy"],
+    run: (installation, step) => runBrokenLinks(installation, step, ({ leader, followers }) => [leader, followers[1]]),
+  },
+  {
+    name: "agents-lose-broker",
+    setups: ["strobe-3"],
+    minutes: 6,
+    async run(installation, step) {
+      const [broker] = (await installation.roles()).followers;
+      const [host] = await startHostsAt(installation, broker);
+      await step("all is well", () => {});
+
+      await step("the agents cannot reach their broker", () => hideFromAgents(broker, installation.brokers), {
+        lastsS: 200,
+      });
+      await step("web-1 dies", () => host.kill(), { expect: [firing("HostLost", 180, { instance: "web-1" })] });
+    },
+  },
+  {
     name: "broker-restarts",
     setups: ["strobe-1", "alertmanager-1"],
     quick: "alertmanager-1",
@@ -146,6 +175,27 @@ export const CLUSTER_ROWS = [
     },
   },
 ];
+
+/** A follower with hosts loses the brokers that `choose` returns. The receiver hears of it, and of no host. */
+async function runBrokenLinks(installation, step, choose) {
+  const roles = await installation.roles();
+  const [broker] = roles.followers;
+  await startHostsAt(installation, broker);
+  await step("all is well", () => {});
+
+  await step("the links break", () => breakLinks(broker, choose(roles)), {
+    expect: [firing("BrokerDown", 195, { broker: broker.id })],
+    lastsS: 200,
+  });
+  await step("they are repaired", healPartition, { expect: [resolved("BrokerDown", 270, { broker: broker.id })] });
+}
+
+async function startHostsAt(installation, broker) {
+  const names = HOSTS.slice(0, 3);
+  const hosts = await Promise.all(names.map((name) => installation.startHost(name)));
+  for (const name of names) await broker.command("cluster", "move", name, broker.id);
+  return hosts;
+}
 
 /** The other two brokers take over. Neither the firing alert nor the healthy host may notice. */
 async function runLeaderLoss(installation, step, { failure, fail, repair }) {

@@ -35,6 +35,39 @@ export const STORAGE_ROWS = [
     run: (installation, step) => runLowDisk(installation, step, (roles) => roles.leader),
   },
   {
+    name: "disk-refuses-logs",
+    setups: ["strobe-3"],
+    minutes: 7,
+    allowed: ["DataHasOneCopy", "LogsRefused"],
+    async run(installation, step) {
+      const { leader, followers } = await installation.roles();
+      const [broker] = followers;
+      await installation.startHost("web-1");
+      await broker.command("cluster", "move", "web-1", broker.id);
+      await step("all is well", () => {});
+
+      // So many streams that each broker owns some.
+      const push = async () => {
+        const values = [[`${Date.now()}000000`, "a line"]];
+        const streams = Array.from({ length: 40 }, (_, index) => ({ stream: { job: `app-${index}` }, values }));
+        const request = { method: "POST", headers: { "content-type": "application/json" } };
+        return (await fetch(`${leader.url}/loki/api/v1/push`, { ...request, body: JSON.stringify({ streams }) })).ok;
+      };
+      const fail = async () => {
+        broker.disk.leaveFree(FREE_MIN_BYTES * 1.75);
+        await leader.waitUntil("pushes are refused", async () => !(await push()));
+        await leader.waitUntil("the other brokers take them", push);
+      };
+      await step("a follower has room only for samples", fail, {
+        expect: [firing("BrokerDiskFull", 120, { broker: broker.id })],
+        lastsS: 200,
+      });
+      await step("space is freed", () => broker.disk.free(), {
+        expect: [resolved("BrokerDiskFull", RECOVERY_S + 60, { broker: broker.id })],
+      });
+    },
+  },
+  {
     name: "disk-hovers",
     setups: ["strobe-3"],
     minutes: 7,

@@ -12,11 +12,26 @@ export function startNetwork() {
 
 /** Cuts a broker off from the other brokers and the agents, which use UDP. It still reaches targets and receivers. */
 export function partition(broker) {
-  const port = broker.quic.split(":")[1];
-  const rules = `meta skgid ${broker.gid} meta l4proto udp drop; udp dport ${port} drop;`;
-  system("nft", `table ip drill { chain output { type filter hook output priority 0; ${rules} }; }`);
+  filter(`meta skgid ${broker.gid} meta l4proto udp drop; udp dport ${portOf(broker)} drop;`);
+}
+
+/** Cuts the links between one broker and some others. Agents still reach them all. */
+export function breakLinks(broker, others) {
+  const drop = (from, to) => `meta skgid ${from.gid} udp dport ${portOf(to)} drop;`;
+  filter(others.flatMap((other) => [drop(broker, other), drop(other, broker)]).join(" "));
+}
+
+/** Lets only brokers reach this one. */
+export function hideFromAgents(broker, brokers) {
+  filter(`meta skgid != { ${brokers.map(({ gid }) => gid).join(", ")} } udp dport ${portOf(broker)} drop;`);
 }
 
 export function healPartition() {
   system("nft", "delete table ip drill");
+}
+
+const portOf = (broker) => broker.quic.split(":")[1];
+
+function filter(rules) {
+  system("nft", `table ip drill { chain output { type filter hook output priority 0; ${rules} }; }`);
 }
