@@ -17,6 +17,9 @@ pub(crate) struct PageQuestion {
     /// Asks for the open sections of some hosts instead. An older broker ignores this, and returns a page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) end_search: Option<String>,
+    /// Whether the asker can tell the notice of late samples from a warning.
+    #[serde(default)]
+    pub(crate) knows_late_notice: bool,
 }
 
 /// Asks a broker for a page of what it has of a selection.

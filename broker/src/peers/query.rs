@@ -170,8 +170,7 @@ impl PeerQuery {
             version,
             shares,
         };
-        let mut question =
-            PageQuestion { wanted, labels: labels.cloned(), standing: None, end_search: None };
+        let mut question = PageQuestion { wanted, labels: labels.cloned(), ..empty_question() };
         let encode = |question: &PageQuestion| serde_json::to_vec(question).unwrap_or_default();
         let first_request = encode(&question);
 
@@ -331,7 +330,7 @@ fn empty_question() -> PageQuestion {
         version: newest_page(),
         shares: true,
     };
-    PageQuestion { wanted, labels: None, standing: None, end_search: None }
+    PageQuestion { wanted, labels: None, standing: None, end_search: None, knows_late_notice: true }
 }
 
 const NOT_JOINED: &str = "this broker was restored with --alone and has not joined its cluster: the data of the other brokers is missing";

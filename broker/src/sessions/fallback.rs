@@ -10,7 +10,6 @@
 //!
 //! There is at most one record for each host with a certificate.
 
-use super::stream::StreamAddress;
 use crate::metrics::ingest::SessionId;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -27,14 +26,15 @@ pub(super) struct FallbackSessions {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FallbackSession {
     pub(super) session: SessionId,
-    pub(super) address: StreamAddress,
     pub(super) owner: u64,
 }
 
 #[derive(Debug)]
 struct HostVisit {
-    /// When its agent was last here without a session, or left a fallback session.
-    searching_at: Instant,
+    /// Until then its agent counts as alive without a session, since it is on its way to a broker.
+    searching_until: Instant,
+    /// When this record ends, unless the host has a session.
+    expires_at: Instant,
     /// When it was last sent to an owner that it had found silent, and which one.
     sent_back: Option<(Instant, u64)>,
     /// Its session, and when that is to end.
@@ -42,19 +42,25 @@ struct HostVisit {
     next_stay: Duration,
     /// The time of its last frame at the last report.
     reported_seen_ms: Option<i64>,
+    /// When that last changed.
+    heard_at: Instant,
 }
 
 impl FallbackSessions {
     /// Notes that a host's agent is alive, and has found some broker silent.
     pub(super) fn note_search(&mut self, host: HostId, now: Instant) {
         let new = || HostVisit {
-            searching_at: now,
+            searching_until: now,
+            expires_at: now,
             sent_back: None,
             fallback: None,
             next_stay: STAY_MIN,
             reported_seen_ms: None,
+            heard_at: now,
         };
-        self.visits.entry(host).or_insert_with(new).searching_at = now;
+        let visit = self.visits.entry(host).or_insert_with(new);
+        visit.searching_until = now + SEARCH_MAX;
+        visit.expires_at = now + REMEMBERED;
     }
 
     /// Notes that an agent is sent to an owner that it has found silent.
@@ -77,6 +83,8 @@ impl FallbackSessions {
             log::info!("host {host} cannot reach broker {}, and is accepted here", fallback.owner);
         }
         visit.fallback = Some((fallback, now + visit.next_stay));
+        // Its search is over, and only its frames show that it is alive.
+        visit.searching_until = now;
         visit.next_stay = (visit.next_stay * 2).min(STAY_MAX);
     }
 
@@ -100,13 +108,16 @@ impl FallbackSessions {
         for visit in self.visits.values_mut() {
             visit.fallback.take_if(|(fallback, _)| !is_live(fallback.session));
             if let Some((fallback, _)) = visit.fallback.take_if(|(_, until)| *until <= now) {
-                visit.searching_at = now;
+                // The session of a host that has died lasts until its connection times out.
+                if now < visit.heard_at + HEARD_LATELY {
+                    visit.searching_until = now + SEARCH_MAX;
+                }
+                visit.expires_at = now + REMEMBERED;
                 visit.sent_back = Some((now, fallback.owner));
                 leaving.push(fallback);
             }
         }
-        self.visits
-            .retain(|_, visit| visit.fallback.is_some() || now < visit.searching_at + REMEMBERED);
+        self.visits.retain(|_, visit| visit.fallback.is_some() || now < visit.expires_at);
         leaving
     }
 
@@ -126,9 +137,13 @@ impl FallbackSessions {
         for (host, visit) in &mut self.visits {
             let is_alive = if visit.fallback.is_some() {
                 let seen_ms = last_seen_ms(*host);
-                std::mem::replace(&mut visit.reported_seen_ms, seen_ms) != seen_ms
+                let is_heard = std::mem::replace(&mut visit.reported_seen_ms, seen_ms) != seen_ms;
+                if is_heard {
+                    visit.heard_at = now;
+                }
+                is_heard
             } else {
-                now < visit.searching_at + SEARCH_MAX
+                now < visit.searching_until
             };
             alive.extend(is_alive.then_some(*host));
         }
@@ -152,6 +167,35 @@ pub(super) const REPORTED_HOSTS_MAX: usize = 4096;
 const REPORT_EVERY: Duration = Duration::from_millis(500);
 /// A handshake that times out, and the longest wait of an agent before its next attempt.
 const SEARCH_MAX: Duration = Duration::from_secs(10);
+/// Less than the silence after which any host is down.
+const HEARD_LATELY: Duration = Duration::from_secs(2);
 const REMEMBERED: Duration = Duration::from_secs(30);
 const STAY_MIN: Duration = Duration::from_secs(5);
 const STAY_MAX: Duration = Duration::from_secs(60);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::system::clock::monotonic;
+
+    /// Returns the seconds at which a host is reported as alive. Its stay ends at 5 s, and its frames at `last_frame`.
+    fn reported_seconds(last_frame: u8) -> Vec<u8> {
+        let (host, start) = (HostId(7), monotonic());
+        let mut sessions = FallbackSessions::default();
+        sessions.note_search(host, start);
+        sessions.begin_stay(host, FallbackSession { session: SessionId(1), owner: 2 }, start);
+
+        let is_reported = |second: &u8| {
+            let now = start + Duration::from_secs((*second).into());
+            sessions.end_stays(|_| true, now);
+            sessions.take_report(|_| Some((*second).min(last_frame).into()), now) == [host]
+        };
+        (0..20).filter(is_reported).collect()
+    }
+
+    #[test]
+    fn a_host_is_vouched_for_on_its_way_back_only_if_it_left_alive() {
+        assert_eq!(reported_seconds(4), Vec::from_iter(0..15));
+        assert_eq!(reported_seconds(1), [0, 1]);
+    }
+}

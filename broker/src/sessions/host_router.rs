@@ -135,16 +135,10 @@ impl HostRouter {
     }
 
     /// Notes that an accepted hello has got its session.
-    pub(super) fn note_welcome(
-        &mut self,
-        host: HostId,
-        session: SessionId,
-        address: StreamAddress,
-        now: Instant,
-    ) {
+    pub(super) fn note_welcome(&mut self, host: HostId, session: SessionId, now: Instant) {
         match self.placement(host) {
             HostPlacement::At { owner, .. } => {
-                self.fallbacks.begin_stay(host, FallbackSession { session, address, owner }, now);
+                self.fallbacks.begin_stay(host, FallbackSession { session, owner }, now);
             }
             HostPlacement::Here | HostPlacement::Unknown => self.fallbacks.forget(host),
         }
@@ -158,7 +152,8 @@ impl HostRouter {
         now: Instant,
     ) {
         let is_live = |session| agents.live().contains_key(&session);
-        for FallbackSession { session, address, .. } in self.fallbacks.end_stays(is_live, now) {
+        for FallbackSession { session, .. } in self.fallbacks.end_stays(is_live, now) {
+            let Some(address) = agents.address(session) else { continue };
             self.leaving.insert(address.conn, LeavingSession { session, address, probe: None });
         }
 

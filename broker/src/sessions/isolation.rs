@@ -4,7 +4,7 @@
 //! each is sent to one of them once. It stays if its shard has moved, and otherwise it returns and is accepted again.
 //!
 //! A failed attempt delays an agent's rows by seconds. So afterwards only one agent at a time is sent, as a *scout*. If
-//! that one stays away, all are sent again.
+//! that one stays away, all are sent again. It may only have been slow, so the next scout gets twice the time.
 
 use crate::metrics::ingest::{HostBoot, SessionId};
 use std::collections::BTreeMap;
@@ -15,7 +15,10 @@ use std::time::{Duration, Instant};
 pub(super) struct IsolationProbes {
     /// When each agent was last sent. It has at most the agents that have connected in this period.
     sent_at: BTreeMap<HostBoot, Instant>,
+    /// The scout, and the time by which it has to be back.
     scout: Option<(HostBoot, Instant)>,
+    /// How many scouts have stayed away.
+    absent_scouts: u32,
     /// How many agents were sent, so that they take the other brokers in turn.
     pub(super) sent_count: usize,
 }
@@ -27,11 +30,11 @@ impl IsolationProbes {
         live: &[(SessionId, HostBoot)],
         now: Instant,
     ) -> Vec<SessionId> {
-        if let Some((scout, _)) =
-            self.scout.take_if(|(_, sent_at)| *sent_at + SCOUT_RETURN_MAX <= now)
+        if let Some((scout, _)) = self.scout.take_if(|(_, deadline)| *deadline <= now)
             && live.iter().all(|(_, agent)| *agent != scout)
         {
             self.sent_at.clear();
+            self.absent_scouts += 1;
         }
 
         let unsent = live.iter().filter(|(_, agent)| !self.sent_at.contains_key(agent));
@@ -41,7 +44,8 @@ impl IsolationProbes {
             if let Some((_, entry)) =
                 sent.min().filter(|(sent_at, _)| *sent_at + SCOUT_AFTER <= now)
             {
-                self.scout = Some((entry.1, now));
+                let wait = SCOUT_RETURN_FIRST * (1 << self.absent_scouts.min(DOUBLINGS_MAX));
+                self.scout = Some((entry.1, now + wait));
                 due.push(entry);
             }
         }
@@ -54,7 +58,8 @@ impl IsolationProbes {
 /// Four times a second, this is well within the handshakes that a broker manages.
 const AGENTS_AT_ONCE: usize = 250;
 /// Enough for an agent to try three brokers that do not answer.
-const SCOUT_RETURN_MAX: Duration = Duration::from_secs(8);
+const SCOUT_RETURN_FIRST: Duration = Duration::from_secs(8);
+const DOUBLINGS_MAX: u32 = 3;
 /// No agent is a scout sooner after its last attempt.
 const SCOUT_AFTER: Duration = Duration::from_secs(20);
 
@@ -81,5 +86,8 @@ mod tests {
         assert!(sent(24, &[2, 3, 4]).is_empty());
         assert_eq!(sent(28, &[1, 2, 3, 4]), [2], "the first scout is back");
         assert_eq!(sent(36, &[1, 3, 4]), [1, 3, 4], "the second is not");
+        assert_eq!(sent(56, &[1, 2, 3, 4]), [2], "it was slow, and is sent like a new one");
+        assert_eq!(sent(57, &[1, 2, 3, 4]), [1]);
+        assert!(sent(70, &[2, 3, 4]).is_empty(), "the third has more time");
     }
 }

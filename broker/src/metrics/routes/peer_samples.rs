@@ -23,10 +23,11 @@ pub(crate) fn answer(
     caller: &CallerHandle,
 ) -> ApiResponse {
     // Errors are bare text here, because the asking broker quotes them in its query's warnings.
-    let PageQuestion { wanted, labels, standing, end_search } = match serde_json::from_slice(body) {
-        Ok(question) => question,
-        Err(why) => return response::bytes(400, why.to_string()),
-    };
+    let PageQuestion { wanted, labels, standing, end_search, knows_late_notice } =
+        match serde_json::from_slice(body) {
+            Ok(question) => question,
+            Err(why) => return response::bytes(400, why.to_string()),
+        };
 
     if let Some(question) = end_search {
         return match queries.local_store().answer_end_search(&question) {
@@ -49,6 +50,9 @@ pub(crate) fn answer(
 
     queries.local_store().note_wall_time(wall_ms());
     let store = queries.local_store().for_peer(wanted.shares);
+    if !knows_late_notice {
+        store.omit_late_notice();
+    }
     own_gap.into_iter().for_each(|warning| store.note(warning));
     let is_abandoned = &|| caller.has_left();
     let page = match &labels {

@@ -127,7 +127,7 @@ impl SessionServer {
                 self.welcome(address, &hello, now, now_ms)?;
                 if let Ok(stream) = self.connections.stream(address) {
                     self.agents.skip_acknowledged_elsewhere(&hello, &stream.resume);
-                    self.router.note_welcome(host, stream.session()?, address, now);
+                    self.router.note_welcome(host, stream.session()?, now);
                 }
                 if let Some(cluster) = &mut self.cluster {
                     // A namesake has another name in its series than it reports.

@@ -119,7 +119,7 @@ impl EndSearch {
 
 impl HostEvidence {
     fn new(store: &Store, mut searched: SearchedHost) -> Self {
-        let HostInterruption { host, at_ms, .. } = searched.interruption;
+        let HostInterruption { host, at_ms, is_down } = searched.interruption;
         searched.is_open = false;
 
         // The row that ends the interruption may have put a marker 1 ms before itself.
@@ -127,8 +127,13 @@ impl HostEvidence {
         later.retain(|section| section.has_ended || section.last_ms >= at_ms);
         let continued = later.iter().map(|section| (section.id, section.valid.clone()));
         let ended = searched.ended_sections.iter().map(|id| (*id, None));
-        let question =
-            HostQuestion { host: host.0, at_ms, covered: continued.chain(ended).collect() };
+
+        // The rows of one tick share their time, and the first of them may have gone to another broker.
+        let question = HostQuestion {
+            host: host.0,
+            at_ms: at_ms.saturating_add(i64::from(!is_down)),
+            covered: continued.chain(ended).collect(),
+        };
 
         let source = store.shared.known_source(host.0);
         let boot_began_ms = source.map_or(0, |source| began_ms(source.read().boot));
@@ -145,22 +150,28 @@ impl HostEvidence {
         }
 
         let mut names = BTreeSet::new();
+        let mut in_doubt = HashSet::new();
+        let mut time_ms = at_ms.saturating_sub(1);
         for section in std::mem::take(&mut self.found.open) {
-            if !is_down && !self.has_ended(&section) {
-                self.searched.is_open = true;
-                continue;
-            }
-            self.searched.ended_sections.insert(section.id);
+            let has_ended = is_down || self.has_ended(&section);
             let series = section.series.into_iter();
-            names.extend(series.map(|(name, labels)| SeriesName { name, labels: Labels(labels) }));
+            let series = series.map(|(name, labels)| SeriesName { name, labels: Labels(labels) });
+            if has_ended {
+                self.searched.ended_sections.insert(section.id);
+                time_ms = time_ms.max(section.last_ms.saturating_add(1));
+                names.extend(series);
+            } else {
+                self.searched.is_open = true;
+                in_doubt.extend(series);
+            }
         }
 
-        // A series may have moved to another section.
+        // A series may have moved to another section, even to one whose next row is still to come.
         if !names.is_empty() {
             let current = self.current_series();
-            names.retain(|name| !current.contains(name));
+            names.retain(|name| !current.contains(name) && !in_doubt.contains(name));
         }
-        (self.searched, EndedSeries { host, time_ms: at_ms.saturating_sub(1), names })
+        (self.searched, EndedSeries { host, time_ms, names })
     }
 
     fn has_ended(&self, open: &OpenSection) -> bool {

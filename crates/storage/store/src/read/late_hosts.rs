@@ -51,6 +51,14 @@ impl Store {
         };
     }
 
+    /// Leaves the notice out of this handle's query. Brokers up to 0.1.2 would take it for a warning, and hold up rules.
+    #[doc(hidden)]
+    pub fn omit_late_notice(&self) {
+        if let Some(query) = &self.query {
+            query.omit_late_notice();
+        }
+    }
+
     /// Adds a notice if one of these sources has matching series, whose samples within `range` are still to come.
     pub(super) fn warn_of_late_hosts(
         &self,
@@ -66,8 +74,9 @@ impl Store {
 
         for source in sources {
             let awaited = awaited.get(&source.id);
-            let is_replaying =
-                replays.get(&source.id).is_some_and(|began_ms| range.start_ms < *began_ms);
+            let is_replaying = replays.get(&source.id).is_some_and(|began_ms| {
+                range.start_ms < *began_ms && spooled_ms(&source.read()) <= range.end_ms
+            });
             if awaited.is_none() && !is_replaying {
                 continue;
             }
@@ -89,6 +98,11 @@ impl Store {
             }
         }
     }
+}
+
+/// Returns the time up to which an agent has delivered its spool.
+fn spooled_ms(state: &SourceState) -> i64 {
+    state.continuity.as_ref().map_or(0, |continuity| continuity.spooled_ms)
 }
 
 /// Returns the time of an agent's last row, unless it has none here or is known to be down.

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct HostQuestion {
     pub(super) host: u128,
-    /// The time of the interruption.
+    /// Sections with a row from this time on have not stopped.
     pub(super) at_ms: i64,
     /// The sections that the asker needs not hear of, by schema id. A bitmap limits that to some of the columns.
     pub(super) covered: BTreeMap<u64, Option<Vec<u8>>>,

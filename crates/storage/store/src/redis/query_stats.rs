@@ -34,6 +34,7 @@ struct QueryStatsState {
     warnings: BTreeSet<String>,
     /// What is gone for good, which people are told. Rules must not wait for it, as they do after a warning.
     notices: BTreeSet<String>,
+    omits_late_notice: bool,
     spent: Duration,
     /// The listings of the sources being scanned. Each is needed again for every batch of series.
     listings: VecDeque<(ListingKey, Arc<SourceListing>)>,
@@ -54,6 +55,10 @@ impl QueryStats {
     /// Adds a warning, unless it is a duplicate or there are too many.
     pub(crate) fn warn(&self, text: String) {
         self.with(|inner| {
+            if inner.omits_late_notice && text == LATE_NOTICE {
+                return;
+            }
+
             // Another broker's notices come among its warnings.
             let is_notice =
                 [CUT_NOTICE, GAP_NOTICE, LATE_NOTICE].iter().any(|notice| text.contains(notice));
@@ -62,6 +67,10 @@ impl QueryStats {
                 texts.insert(text);
             }
         });
+    }
+
+    pub(crate) fn omit_late_notice(&self) {
+        self.with(|inner| inner.omits_late_notice = true);
     }
 
     pub(crate) fn warnings(&self) -> Vec<String> {

@@ -10,6 +10,8 @@ enum Event {
     Tick,
     /// The next rows go to this store.
     Move(usize),
+    /// The same, between two rows of one tick.
+    MoveWithinTick(usize),
     /// The rows of the next tick reach no store.
     LoseTick,
     RestartAgent,
@@ -32,6 +34,8 @@ struct Fleet {
     stores: Vec<Option<(Store, StoreWriter)>>,
     places: Vec<Place>,
     owner: usize,
+    /// The store that gets the next tick's last row, and what follows.
+    next_owner: Option<usize>,
     sections: [Section; 2],
     /// Sections that have ended, and are owed their row without values.
     ended: Vec<(usize, u8)>,
@@ -66,6 +70,7 @@ impl Fleet {
             stores: stores.collect(),
             places,
             owner: 0,
+            next_owner: None,
             sections: [Section { columns: 0b111, live: 0b111, sent: 0 }; 2],
             ended: Vec::new(),
             boot: boot_at(T0),
@@ -89,6 +94,10 @@ impl Fleet {
         match *event {
             Event::Tick => self.run(1),
             Event::Move(to) => self.owner = to,
+            Event::MoveWithinTick(to) => {
+                self.next_owner = Some(to);
+                self.run(1);
+            }
             Event::LoseTick => self.tick(false),
             Event::RestartAgent => {
                 (self.boot, self.seq) = (boot_at(self.now_ms + 500), 0);
@@ -142,6 +151,10 @@ impl Fleet {
                 let is_live = live >> device & 1 == 1;
                 values.push(if is_live { 1 } else { STALE });
                 valid |= u8::from(is_live || live != 0 && sent >> device & 1 == 1) << column;
+            }
+            if let Some(next) = self.next_owner.take_if(|_| at == 9) {
+                self.writer(self.owner).commit(T0).unwrap();
+                self.owner = next;
             }
             self.seq += 1;
             let schema = schema_of(at, columns);
@@ -218,6 +231,7 @@ fn event() -> impl Strategy<Value = Event> {
     prop_oneof![
         3 => Just(Event::Tick),
         3 => (0..3_usize).prop_map(Event::Move),
+        2 => (0..3_usize).prop_map(Event::MoveWithinTick),
         1 => Just(Event::LoseTick),
         1 => Just(Event::RestartAgent),
         1 => (0..3_usize).prop_map(Event::RestartStore),
@@ -284,6 +298,16 @@ fn an_answer_says_that_it_lacks_what_an_agent_still_has() {
     store.set_replay(HOST, Some(T0 + 38_000));
     assert!(is_noticed("node_0", 0, 40));
     assert!(!is_noticed("node_0", 39, 40));
+    write(&mut writer, HOST, 3..20);
+    assert!(is_noticed("node_0", 0, 30));
+    assert!(!is_noticed("node_0", 0, 10), "a range that the spool has filled");
+
+    let older_peer = store.for_peer(false);
+    older_peer.omit_late_notice();
+    let all = TimeRange::new(T0, T0 + 40_000);
+    older_peer.select(&[matcher("__name__", MatchOp::Equal, "node_0")], all, &LIMITS).unwrap();
+    assert!(older_peer.notices().is_empty());
+
     store.set_replay(HOST, None);
     assert!(!is_noticed("node_0", 0, 40));
 }

@@ -21,7 +21,7 @@ pub struct HostInterruption {
     pub is_down: bool,
 }
 
-/// Follows the newest frames of one host. Spooled frames are older, and are ignored.
+/// Follows the newest frames of one host. Spooled frames are older, and interrupt nothing.
 #[derive(Debug, Default)]
 pub(crate) struct FrameContinuity {
     newest: Option<(BootId, u64)>,
@@ -29,6 +29,8 @@ pub(crate) struct FrameContinuity {
     is_interrupted: bool,
     /// The time of the first row after the last interruption.
     pub(super) resumed_ms: i64,
+    /// The time of the last spooled row. A spool is sent oldest first, so nothing earlier is still to come.
+    pub(crate) spooled_ms: i64,
     /// Whether its last `up` was 0 or stale, and no row has come since.
     is_down: bool,
 }
@@ -67,6 +69,7 @@ impl StoreState {
     pub(super) fn follow_row(&self, state: &mut SourceState, header: &FrameHeader, time_ms: i64) {
         let Some(continuity) = &mut state.continuity else { return };
         if continuity.newest != Some((header.boot, header.seq.0)) {
+            continuity.spooled_ms = time_ms;
             return;
         }
 
