@@ -13,12 +13,13 @@ const OPEN: RequesterDescription = {
   via: null,
   only: null,
   has_password: false,
-  sign_in: { required: false, needs_setup: false, sso: null, problem: null },
+  sign_in: { required: false, needs_setup: false, sso: null, problem: null, has_local_link: false },
   may: { read: true, alerting: true, rules: true, administer: false, hosts: false, write: false },
   address: null,
   session: null,
   has_authorization: false,
   has_cookie: false,
+  command: null,
 };
 const CHECK_MS = 60_000;
 /** Other labels narrow the stream and the answers without any refusal, so only asking tells of them. */
