@@ -8,6 +8,20 @@ import { startStrobe } from "./strobe-kit.mjs";
 const to = Math.floor(Date.now() / 60_000) * 60_000 - 60_000;
 const from = to - 600_000;
 const FAILURE = 'ERROR cannot render "<img src=x onerror=alert(document)>" for <guest> \\ again';
+const SSH_LINES = [
+  "Failed password for root from 192.0.2.7 port 4000 ssh2",
+  "Jan  4 09:00:00 web-1 sshd[7]: Failed password for invalid user a from 10.9.9.9 port 1 from 192.0.2.7 port 4001 ssh2",
+  "Failed keyboard-interactive/pam for ann from 2001:db8::1 port 4002 ssh2",
+  "Invalid user bob from 192.0.2.8 port 4003",
+  "Connection closed by invalid user bob 192.0.2.8 port 4003 [preauth]",
+  "Accepted password for ann from 192.0.2.9 port 4004 ssh2",
+];
+const ACCESS_LINES = [
+  '192.0.2.1 - - [04/Jan/2027:09:00:00 +0000] "GET /cart?id=1 HTTP/1.1" 200 512 "-" "curl/8.5"',
+  '192.0.2.1 - ann [04/Jan/2027:09:00:00 +0000] "POST /pay HTTP/2.0" 200 - "https://a/" "A \\"B\\" C"',
+  'shop:443 192.0.2.2 - - [04/Jan/2027:09:00:00 +0000] "GET /x HTTP/1.1" 200 0',
+  '192.0.2.3 - - [04/Jan/2027:09:00:00 +0000] "\\x16\\x03" 400 0 "-" "-"',
+];
 
 let strobe;
 let kit;
@@ -23,6 +37,10 @@ before(async () => {
     stream("shop", 600, from, (i) => `level=info msg="served request" status=${i % 6 ? 200 : 404} took=${i}ms`),
     stream("shop", 3, to - 60_000, () => FAILURE),
     stream("sshd", 90, from + 200_000, (i) => `Connection closed by 10.0.0.${i} port ${4000 + i} [preauth]`),
+
+    // These are older than the time range of the other tests.
+    stream("auth", 12, from - 60_000, (i) => SSH_LINES[i % SSH_LINES.length]),
+    stream("nginx", 12, from - 60_000, (i) => ACCESS_LINES[i % ACCESS_LINES.length]),
   ];
   const request = {
     method: "POST",
@@ -69,6 +87,32 @@ test("top values count a field of the lines, and become filters", () =>
     await page.getByRole("button", { name: "Show only lines with status = 404" }).click();
     await heading(page, "100 matching lines");
   }));
+
+test("failed SSH logins are counted by address, and requests by status, with clicks alone", () => {
+  const act = async (page) => {
+    const counts = async (name) => {
+      await page.locator(".log-facet-name", { hasText: name }).click();
+      const values = page.getByRole("list", { name: `Values of ${name}` }).locator(".log-facet-value");
+      await values.first().waitFor();
+      return values.evaluateAll((all) =>
+        all.map((one) => `${one.firstChild.textContent}: ${one.lastChild.textContent}`),
+      );
+    };
+    assert.deepEqual(await counts("failed_address"), ["192.0.2.7: 4", "2001:db8::1: 2"]);
+    assert.deepEqual(await counts("preauth_address"), ["192.0.2.8: 2"]);
+    assert.deepEqual(await counts("access_status"), ["200: 9", "400: 3"]);
+    await checkAccessibility(page, ".log-facets");
+    if (process.env.STROBE_SCREENS) await page.screenshot({ path: `${process.env.STROBE_SCREENS}/formats.png` });
+
+    await page.locator(".log-facet-value", { hasText: "200" }).last().click();
+    await heading(page, "9 matching lines");
+    await page.getByRole("radio", { name: "Top values" }).click();
+    await page.getByLabel("Label or field").selectOption("access_address");
+    await heading(page, "2 values");
+    assert.deepEqual(await page.locator(".log-count b").allTextContents(), ["6", "3"]);
+  };
+  return visitPage(kit.browser, `#/logs?from=${from - 60_000}&to=${from}`, act, { at: strobe.url, axe: true });
+});
 
 test("axe finds nothing and nothing sticks out", async () => {
   for (const [view, ready] of Object.entries({ patterns: ".log-pattern", top: ".log-top-value" })) {

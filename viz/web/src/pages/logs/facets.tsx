@@ -9,6 +9,7 @@ import { Hint } from "../../ui/status";
 import { sentence } from "../../ui/text";
 import { useExpanded } from "../../ui/use-expanded";
 import type { FeedOptions } from "./feed";
+import { isFormat, LOG_FORMATS } from "./formats";
 import { type Facet, loadFacets, loadTopValues } from "./requests";
 import type { LogFilter } from "./search";
 
@@ -38,7 +39,14 @@ export function Facets(props: FacetsProps): VNode {
     <details class="sheet log-facets foldable" open={isOpen} onToggle={(event) => setOpen(event.currentTarget.open)}>
       <summary>Filters</summary>
       <FacetGroup title="Labels" facets={facets.filter(({ source }) => source === "label")} {...props} />
-      <FacetGroup title="Fields" facets={facets.filter(({ source }) => source !== "label")} {...props} />
+      {Object.entries(LOG_FORMATS).map(([format, { title }]) => (
+        <FacetGroup key={format} title={title} facets={facets.filter(({ source }) => source === format)} {...props} />
+      ))}
+      <FacetGroup
+        title="Fields"
+        facets={facets.filter(({ source }) => source !== "label" && !isFormat(source))}
+        {...props}
+      />
       {error !== null && <Hint>Cannot load the labels and fields.</Hint>}
       {error === null && data?.length === 0 && <Hint>No labels or fields.</Hint>}
     </details>

@@ -5,6 +5,7 @@ import type { LogLine as ApiLine, LogPatternList, LogTopList } from "../../api/g
 import type { TimeWindow } from "../../app/time-window";
 import type { LogLine } from "../../dashboards/frame";
 import { type DetectedField, postCompatible } from "../../ui/query-editor/lookups";
+import { detectFields, isFormat } from "./formats";
 import { type FieldName, type FieldSource, IGNORE_ERRORS, parserStage, selectorOf } from "./search";
 
 export interface KeyedLine extends LogLine {
@@ -93,16 +94,22 @@ export async function loadVolume(query: string, buckets: Buckets, signal: AbortS
 export async function loadFacets(query: string, window: TimeWindow, signal: AbortSignal): Promise<Facet[]> {
   const load = <T>(route: string, fields: Record<string, string | number>) =>
     postCompatible<T>(`/loki/api/v1/${route}`, { ...fields, ...bounds(window) }, signal);
-  const [{ detectedLabels = [] }, { fields = [] }] = await Promise.all([
+  const [{ detectedLabels = [] }, { fields = [] }, { lines }] = await Promise.all([
     load<{ detectedLabels?: DetectedField[] }>("detected_labels", { query: selectorOf(query) }),
     load<{ fields?: DetectedField[] }>("detected_fields", { query, line_limit: FIELD_SAMPLE_LINES }),
+    loadPage({ query, window, isOldestFirst: false, limit: FIELD_SAMPLE_LINES }, signal),
   ]);
 
   const facet = ({ label, cardinality }: DetectedField, source: FieldSource) => ({ name: label, cardinality, source });
   const parserOf = ({ parsers }: DetectedField) => parsers?.find((name) => name === "json" || name === "logfmt");
+
+  // Once a filter has put a format's stage into the query, the broker reports its fields too.
+  const recognised = detectFields(lines.map(({ text }) => text));
+  const others = fields.filter(({ label }) => !recognised.some(({ name }) => name === label));
   return [
     ...detectedLabels.map((label) => facet(label, "label")),
-    ...fields.map((field) => facet(field, parserOf(field) ?? "field")),
+    ...recognised,
+    ...others.map((field) => facet(field, parserOf(field) ?? "field")),
   ].filter(({ name }) => !name.startsWith("__"));
 }
 
@@ -112,7 +119,9 @@ export function loadTopValues(
   { query, window, limit }: Pick<PageRequest, "query" | "window" | "limit">,
   signal: AbortSignal,
 ): Promise<LogTopList> {
-  const params = { query: query + parserStage(source), field: name, ...bounds(window), limit };
+  const stage = parserStage(source);
+  const isParsed = isFormat(source) && query.includes(stage);
+  const params = { query: isParsed ? query : query + stage, field: name, ...bounds(window), limit };
   return post("/api/strobe/v1/logs/top", params, signal);
 }
 

@@ -2,12 +2,13 @@
 
 import { escapeRegex } from "../../ui/logs/highlight";
 import { ALL_STREAMS, codeTokens, isLogql, isPipeline, quote } from "../../ui/query-editor/tokens";
+import { FORMAT_NAMES, type FormatName, formatStage, isFormat } from "./formats";
 
 /**
- * Where a name is found: among the stream's labels, among the line's fields, or in its text by a parser.
+ * Where a name is found: among the stream's labels, among the line's fields, or in its text by a parser or a format.
  * A filter of the source `pattern` tests the whole line.
  */
-export type FieldSource = "label" | "field" | "json" | "logfmt" | "pattern";
+export type FieldSource = "label" | "field" | "json" | "logfmt" | "pattern" | FormatName;
 
 export interface FieldName {
   source: FieldSource;
@@ -22,14 +23,17 @@ export interface LogFilter extends FieldName {
 /** A parser marks the lines that it cannot read, and such a mark would fail a metric query. */
 export const IGNORE_ERRORS = " | drop __error__, __error_details__";
 
+const SOURCES: FieldSource[] = ["label", "field", "json", "logfmt", "pattern", ...FORMAT_NAMES];
+
 /** The form of a filter in the URL, such as `json:status!=200`. */
 export function formatFilter({ source, name, value, isNegated }: LogFilter): string {
   return `${source}:${name}${isNegated ? "!=" : "="}${value}`;
 }
 
 export function parseFilter(text: string): LogFilter | null {
-  const match = /^(label|field|json|logfmt|pattern):([A-Za-z_]\w*)(!?)=(.*)$/s.exec(text);
-  return match && { source: match[1] as FieldSource, name: match[2]!, isNegated: match[3] === "!", value: match[4]! };
+  const [, prefix, name = "", negation, value = ""] = /^(\w+):([A-Za-z_]\w*)(!?)=(.*)$/s.exec(text) ?? [];
+  const source = SOURCES.find((known) => known === prefix);
+  return source ? { source, name, isNegated: negation === "!", value } : null;
 }
 
 /** `text` is LogQL, a pipeline without a selector, or words. A malformed query stays malformed for the broker. */
@@ -47,6 +51,7 @@ export function buildQuery(text: string, filters: readonly LogFilter[]): string 
 
 /** The stages that make a field of this source available as a label. */
 export function parserStage(source: FieldSource): string {
+  if (isFormat(source)) return formatStage(source);
   if (source === "json") return ` | json${IGNORE_ERRORS}`;
   return source === "logfmt" ? " | logfmt" : "";
 }

@@ -9,8 +9,9 @@ import { printable } from "../../ui/logs/text";
 import { Hint } from "../../ui/status";
 import { FilterButton, LIVE_EVERY_MS } from "./facets";
 import type { FeedOptions } from "./feed";
+import { formatOfField } from "./formats";
 import { loadFacets, loadTopValues } from "./requests";
-import type { LogFilter } from "./search";
+import type { FieldName, LogFilter } from "./search";
 import { LineShare, SummarySheet } from "./summary-sheet";
 
 interface TopValuesProps {
@@ -32,8 +33,9 @@ export function TopValues({ search, searchKey, name, onName, onFilter }: TopValu
   }).data;
 
   // The broker finds a field without a parser, so a link may name one that the newest lines lack.
+  const field: FieldName = { source: formatOfField(name) ?? "field", name };
   const { data, error } = useQuery(
-    (signal) => loadTopValues({ source: "field", name }, { query, window: search.window(), limit: VALUES_MAX }, signal),
+    (signal) => loadTopValues(field, { query, window: search.window(), limit: VALUES_MAX }, signal),
     [searchKey, name],
     { everyMs: search.isLive ? LIVE_EVERY_MS : undefined },
   );
