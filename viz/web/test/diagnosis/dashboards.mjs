@@ -7,6 +7,7 @@ import {
   assertShows,
   button,
   checkLayouts,
+  HOST,
   HOUR_MS,
   link,
   PAST_MS,
@@ -106,7 +107,38 @@ test("so does one for an exponential histogram of OpenTelemetry, in milliseconds
   });
 });
 
-test("the dashboards of probes and of containers appear with their metrics", async () => {
+test("the dashboard of hosts is there from the start, with the figures of the fleet table", async () => {
+  const host = { instance: "plain-1" };
+  const disk = { ...host, mountpoint: "/", fstype: "ext4" };
+  await strobe.writeAll([
+    series("node_memory_MemTotal_bytes", host, () => 1000),
+    series("node_memory_MemAvailable_bytes", host, () => 400),
+    series("node_cpu_seconds_total", { ...host, cpu: "0", mode: "user" }, (second) => 0.25 * second),
+    series("node_cpu_seconds_total", { ...host, cpu: "0", mode: "idle" }, (second) => 0.75 * second),
+    ...Object.entries({ size: 110, free: 30, avail: 20 }).map(([name, bytes]) =>
+      series(`node_filesystem_${name}_bytes`, disk, () => bytes),
+    ),
+  ]);
+
+  const act = async (page) => {
+    await link(page.locator("main"), "Hosts").click();
+    await panelNamed(page, "Memory used").getByText(HOST).waitFor();
+    await expectSound(page);
+    if (process.env.STROBE_SCREENS) await checkLayouts(page, "built-in-hosts", ".panel-card .value-text");
+
+    await page.goto(`${strobe.url}/#/d/built-in:hosts?${WINDOW}&var-instance=plain-1`);
+    await page.reload();
+    for (const [title, share] of Object.entries({
+      "Busiest CPU": 0.25,
+      "Most memory used": 0.6,
+      "Fullest file system": 0.8,
+    }))
+      assertShows(await statOf(page, title), share);
+  };
+  await visit("#/dashboards", act, { axe: true });
+});
+
+test("the dashboards of checks and of containers appear with their metrics", async () => {
   const probe = (instance, successAt) => [
     series("probe_success", { job: "blackbox", instance }, successAt),
     series("probe_duration_seconds", { job: "blackbox", instance }, () => 0.2),
@@ -115,7 +147,8 @@ test("the dashboards of probes and of containers appear with their metrics", asy
   await writeContainers();
 
   const act = async (page) => {
-    await link(page, "Probes").waitFor();
+    await link(page.locator("main"), "Checks").waitFor();
+    assert.equal(await link(page, "Probes").count(), 0);
     await link(page, "Containers").click();
     assertShows(await statOf(page, "Running"), await promql("count(container_last_seen)"));
     assertShows(await statOf(page, "Memory in use"), await promql("sum(container_memory_working_set_bytes)"));

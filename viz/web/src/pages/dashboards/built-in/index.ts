@@ -7,16 +7,20 @@ import { queryFiguresAt } from "../../../api/figures";
 import type { Dashboard } from "../../../dashboards/model";
 import { labelNames } from "../../../ui/query-editor/lookups";
 import { BUILT_IN_PREFIX, type DashboardSummary, type SavedDashboard } from "../api";
+import { checksDashboard } from "./checks";
 import { containersDashboard } from "./containers";
-import { checksDashboard, probesDashboard } from "./probes";
+import { hostsDashboard } from "./hosts";
 import { requestsDashboard, requestsTitle } from "./requests";
 
 const FOLDER = "Built in";
 const FIXED = [
-  { name: "containers", metric: "container_last_seen", make: containersDashboard },
-  { name: "probes", metric: "probe_success", make: probesDashboard },
-  { name: "checks", metric: "strobe_check_up", make: checksDashboard },
+  { name: "hosts", metrics: ["node_memory_MemTotal_bytes"], make: hostsDashboard },
+  { name: "containers", metrics: ["container_last_seen"], make: containersDashboard },
+  { name: "checks", metrics: ["strobe_check_up", "probe_success"], make: checksDashboard },
 ];
+const FIXED_METRICS = FIXED.flatMap(({ metrics }) => metrics);
+/** Other names that links may have for a dashboard. */
+const ALIASES = new Map([["probes", "checks"]]);
 const REQUESTS_PREFIX = "requests:";
 /** The name of a native histogram of request times. A classic one has it before `_bucket`. */
 const HISTOGRAM_NAME = "\\w*(http|rpc|request|span|messaging|db_client)\\w*_(duration|latency|seconds|milliseconds)";
@@ -26,13 +30,13 @@ const HISTOGRAMS_MAX = 100;
 const LISTED_S = 12 * 3600;
 
 export async function listBuiltIn(signal: AbortSignal): Promise<DashboardSummary[]> {
-  const pattern = [...FIXED.map(({ metric }) => metric), `${HISTOGRAM_NAME}(_bucket)?`].join("|");
+  const pattern = [...FIXED_METRICS, `${HISTOGRAM_NAME}(_bucket)?`].join("|");
   const selector = `{__name__=~${JSON.stringify(pattern)},__name__!="${DISK_HISTOGRAM}"}`;
   const search = { "match[]": [selector], start: Math.floor(now() / 1000) - LISTED_S };
   const { data: metrics } = await get("/api/v1/label/__name__/values", search, signal);
 
-  const fixed = FIXED.filter(({ metric }) => metrics.includes(metric));
-  const others = metrics.filter((name) => !FIXED.some(({ metric }) => metric === name)).slice(0, HISTOGRAMS_MAX);
+  const fixed = FIXED.filter((dashboard) => dashboard.metrics.some((name) => metrics.includes(name)));
+  const others = metrics.filter((name) => !FIXED_METRICS.includes(name)).slice(0, HISTOGRAMS_MAX);
   const classic = others.filter((name) => name.endsWith("_bucket")).map((name) => name.replace(/_bucket$/, ""));
   const native = await nativeAmong(
     others.filter((name) => !name.endsWith("_bucket")),
@@ -47,7 +51,8 @@ export async function listBuiltIn(signal: AbortSignal): Promise<DashboardSummary
 /** `uid` begins with `BUILT_IN_PREFIX`. */
 export async function loadBuiltIn(uid: string): Promise<SavedDashboard> {
   const name = uid.slice(BUILT_IN_PREFIX.length);
-  const dashboard = FIXED.find((one) => one.name === name)?.make() ?? (await loadRequests(name));
+  const fixed = FIXED.find((one) => one.name === (ALIASES.get(name) ?? name));
+  const dashboard = fixed?.make() ?? (await loadRequests(name));
   return { ...summaryOf(name, dashboard.title), dashboard, can_edit: false };
 }
 
