@@ -10,6 +10,8 @@ import { build, context } from "esbuild";
 import { chunkGroups } from "./chunk-groups.mjs";
 
 const FIRST_LOAD_BYTES_MAX = 110_000;
+/** The style sheets that are not part of style.css, with the pages that load them. See src/app/page-style.ts. */
+const PAGE_STYLES = { "fleet.css": ["fleet", "containers", "filesystems"], "host.css": ["host", "compare"] };
 const here = dirname(fileURLToPath(import.meta.url));
 const dist = resolve(process.argv.find((word) => word.startsWith("--out="))?.slice(6) || join(here, "dist"));
 
@@ -24,7 +26,13 @@ const dark = {
 };
 
 const options = {
-  entryPoints: { app: join(here, "src/app/main.tsx"), style: join(here, "style.css") },
+  entryPoints: [
+    { in: join(here, "src/app/main.tsx"), out: "app" },
+    ...["style.css", ...Object.keys(PAGE_STYLES)].map((name) => ({
+      in: join(here, name),
+      out: basename(name, ".css"),
+    })),
+  ],
   outdir: dist,
   bundle: true,
   splitting: true,
@@ -87,7 +95,9 @@ function checkFirstLoads(outputs, app, sizes) {
     if (!page) continue;
 
     const scripts = [...staticImports(outputs, path, staticImports(outputs, app))].map((chunk) => basename(chunk));
-    const total = ["index.html", "icon.svg", "style.css", ...scripts].reduce((sum, name) => sum + sizes.get(name), 0);
+    const styles = Object.keys(PAGE_STYLES).filter((name) => PAGE_STYLES[name].includes(page));
+    const files = ["index.html", "icon.svg", "style.css", ...styles, ...scripts];
+    const total = files.reduce((sum, name) => sum + sizes.get(name), 0);
     console.log(`first load of ${page.padEnd(16)} ${total} B gzip, of ${FIRST_LOAD_BYTES_MAX} allowed`);
     if (total > FIRST_LOAD_BYTES_MAX) {
       console.error(`The page "${page}" exceeds the budget. Make it smaller, or load a part of it with import().`);

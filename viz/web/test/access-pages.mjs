@@ -276,7 +276,7 @@ test("a name with markup, quotes and a formula stays text on every page and in t
       assert.equal(await page.locator("main img").count(), 0, tab);
     }
 
-    const [download] = await Promise.all([page.waitForEvent("download"), follow(page, "Download CSV")]);
+    const [download] = await Promise.all([page.waitForEvent("download"), press(page, "Download CSV")]);
     const csv = readFileSync(await download.path(), "utf8");
     assert.ok(csv.includes(MARKUP.replaceAll('"', '""')), csv);
     assert.doesNotMatch(csv, /(^|,)"?=1/m);

@@ -28,6 +28,9 @@ after(async () => {
   await fleet?.stop();
 });
 
+/** A fleet this small opens as cards. */
+const TABLE = "#/?view=table";
+
 const visit = (path, act, options) => visitPage(kit.browser, path, act, { at: fleet.url, ...options });
 const host = (query) => hostPath(fleet.url, "db-primary", query);
 const rows = (page) => page.locator(".fleet tbody tr");
@@ -44,7 +47,7 @@ async function pointsArrive(page, count) {
 }
 
 test("the fleet shows its hosts and values change without a reload", () =>
-  visit("#/", async (page) => {
+  visit(TABLE, async (page) => {
     await rowCountIs(page, Object.keys(fleet.agents).length);
     await page.evaluate(() => (window.same = true));
     const before = await page.locator(".fleet tbody").innerText();
@@ -53,8 +56,29 @@ test("the fleet shows its hosts and values change without a reload", () =>
     assert.match(await page.locator("#connection").innerText(), /Live/);
   }));
 
+test("a small fleet opens as cards, whose charts begin before the page was opened and then grow", async () => {
+  await fleet.hasHistory(8000);
+  await visit("#/", async (page) => {
+    const card = page.locator(".host-card", { hasText: "db-primary" });
+    await card.locator("[data-name=Memory] b", { hasText: "88.0 %" }).waitFor();
+    assert.deepEqual(await names(page), Object.keys(fleet.agents).sort());
+
+    const pointCounts = () =>
+      card.locator(".spark-line").evaluateAll((lines) => lines.map((line) => line.getAttribute("d").split("L").length));
+    await until(
+      "all 5 lines have history",
+      async () => (await pointCounts()).filter((count) => count > 5).length === 5,
+    );
+    const [before] = await pointCounts();
+    await until("the CPU line grows", async () => (await pointCounts())[0] > before);
+
+    await card.click();
+    await page.getByRole("heading", { level: 1, name: "db-primary" }).waitFor();
+  });
+});
+
 test("columns sort, labels are found, and the link keeps both", () =>
-  visit("#/", async (page) => {
+  visit(TABLE, async (page) => {
     const isFirst = (name) => until(`${name} is first`, async () => (await names(page))[0] === name);
     const head = (name) => page.locator(".fleet thead").getByRole("button", { name });
     await head("Memory").click();
@@ -77,7 +101,7 @@ test("machines without an agent, and what checks say, stand below the hosts", as
     await page.waitForSelector(".machine-list li");
     const names = await page.locator(".machine-list li .machine-name > :first-child").allInnerTexts();
     assert.deepEqual(names, ["switch-1", "printer", "old-mail"]);
-    assert.match(await page.locator(".machines .explain").innerText(), /^3 machines listed, 1 down\./);
+    assert.match(await page.locator(".machines .explain").innerText(), /^3 machines .* 1 with a check that is down\./);
     const badges = await page.locator(".machine-list li").first().locator(".badge").allInnerTexts();
     assert.deepEqual(badges.sort(), [`${checks.failing} down`, `${checks.passing} up`]);
   });
@@ -85,7 +109,7 @@ test("machines without an agent, and what checks say, stand below the hosts", as
 
 test("light and dark follow the system and the person, and the choice is kept", () =>
   visit(
-    "#/",
+    TABLE,
     async (page) => {
       await rows(page).first().waitFor();
       const ground = () => page.evaluate(() => getComputedStyle(document.body).backgroundColor);
@@ -171,7 +195,7 @@ test("a page whose code cannot be loaded says so, and the other pages still work
   const act = async (page) => {
     await page.getByRole("alert").getByText("This page could not be loaded").waitFor();
     await page.getByRole("link", { name: "Fleet" }).click();
-    await rows(page).first().waitFor();
+    await page.locator(".host-card").first().waitFor();
   };
   await visit("#/cluster", act, { prepare, tolerate: /ERR_FAILED/ });
 });
@@ -352,7 +376,7 @@ test("a custom window can be typed", async () =>
 test("360 pixels wide, by touch: nothing sticks out and a finger zooms", async () => {
   const narrow = { viewport: { width: 360, height: 740 }, hasTouch: true, isMobile: true };
   await visit(
-    "#/",
+    TABLE,
     async (page) => {
       await rows(page).first().waitFor();
       await assertFitsWidth(page);
@@ -526,7 +550,7 @@ test("a lost host's page opens at its last minutes, and says when and why it was
 
 test("no word of the fleet lies on another, at any width", async () => {
   await fleet.lostHost();
-  await visit("#/", async (page) => {
+  await visit(TABLE, async (page) => {
     await rows(page).first().waitFor();
     for (const width of [1440, 1281, 1280, 1000, 901, 900, 700, 400, 360, 320]) {
       await page.setViewportSize({ width, height: 900 });
@@ -561,6 +585,8 @@ for (const colorScheme of ["light", "dark"])
     test(`axe finds nothing, ${colorScheme} at ${width}`, async () => {
       await fleet.lostHost();
       const act = async (page) => {
+        await checkAccessibility(page, ".host-card");
+        await page.getByLabel("Table", { exact: true }).check();
         await checkAccessibility(page, ".fleet tbody tr");
         await page.goto(`${fleet.url}/${await host()}`);
         await chartsLoaded(page);

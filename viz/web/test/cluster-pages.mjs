@@ -65,6 +65,7 @@ test("the page shows brokers, shards and problems, and recovers from a network f
   const third = cluster.brokers[2].quic;
   const act = async (page, context) => {
     await page.getByText(`Broker 3 (${third}) is not responding`).waitFor();
+    await page.getByRole("link", { name: "Settings" }).click();
     await page.getByRole("link", { name: "Cluster" }).click();
     await page.getByRole("heading", { name: "Broker 3" }).waitFor();
     const finding = page.locator(".cluster .findings li", { hasText: `Broker 3 (${third})` });

@@ -62,7 +62,7 @@ after(async () => {
   await strobe?.stop();
 });
 
-test("30 hosts fit on a laptop and 8 on a phone, as does the whole menu", async () => {
+test("30 hosts fit on a laptop and 8 on a phone, and the menu has every page", async () => {
   const fitting = (wanted) => async (page) => {
     await page.locator('.fleet[aria-rowcount="42"]').waitFor();
     for (const name of ["1 unattended alert", /hosts? low on disk space/])
@@ -71,12 +71,13 @@ test("30 hosts fit on a laptop and 8 on a phone, as does the whole menu", async 
     assert.ok(count >= wanted, `${count} hosts are visible`);
 
     await page.locator("#alert-count:visible").waitFor();
+    if (page.viewportSize().width === PHONE.viewport.width) await page.getByRole("button", { name: "Menu" }).tap();
     const menu = await page
       .locator(".pages a")
       .evaluateAll((links) =>
         links.filter((it) => it.getBoundingClientRect().right <= innerWidth).map((it) => it.firstChild.data),
       );
-    assert.deepEqual(menu, ["Fleet", "Dashboards", "Explore", "Logs", "Alerts", "Checks", "Targets", "Cluster"]);
+    assert.deepEqual(menu, ["Fleet", "Dashboards", "Explore", "Logs", "Alerts", "Checks", "Settings"]);
     await checkAccessibility(page, ".host");
   };
   await strobe.fire([{ labels: { alertname: "Busy", instance: "node-1" } }]);
@@ -217,6 +218,7 @@ test("a host is added with the copied command, compared with another, and retire
     t.after(() => agent.kill());
     await sees(page, "new is reporting");
     await confirm(page, "Close");
+    await field(page, "Table").check();
     await field(page, "Compare new").check();
     await field(page, "Compare own").check();
     await follow(page, "Compare 2 selected");
@@ -228,6 +230,8 @@ test("a host is added with the copied command, compared with another, and retire
     await press(page, "Mark as not always on");
     await sees(page, "new may be off without an alert.");
     assert.match(await strobe.command("rules", "defaults"), /HostLost +on; not always on: new /);
+    await follow(page, "Fleet");
+    await page.locator(".host-card", { hasText: "not always on" }).getByRole("link", { name: "new" }).click();
     await press(page, "Mark as always on");
     await sees(page, "new raises an alert when it is down.");
     await press(page, "Retire new");
@@ -294,10 +298,8 @@ test("a channel is added, tested and removed", async (t) => {
 test("without sign-in, the dialogs show commands that do the same", async (t) => {
   const open = await startStrobe({ args: ["--no-agent", "--default-rules", "false"] });
   t.after(open.stop);
-  const cwd = join(open.state, "..");
   const runShown = async (page) => {
-    const command = (await texts(page, ".copyable pre")).at(-1).replace(/^strobe/, '"$0"');
-    execFileSync("sh", ["-c", `${command} --dir "$1"`, programPath("strobe"), open.state], { cwd });
+    execFileSync("sh", ["-c", (await texts(page, ".copyable pre")).at(-1)]);
     await confirm(page, "Close");
   };
 
@@ -310,11 +312,14 @@ test("without sign-in, the dialogs show commands that do the same", async (t) =>
     await fill(page.getByRole("dialog"), { Name: "printer", Group: "office" });
     await runShown(page);
     await page.reload();
+    await press(page, "Edit printer");
+    await fill(page.getByRole("dialog"), { Tags: "team=shop", Note: "-it's old" });
+    await runShown(page);
     await press(page, "Retire printer");
     await runShown(page);
     assert.deepEqual(
-      (await open.get("hosts")).map(({ state, group }) => [state, group]),
-      [["retired", "office"]],
+      (await open.get("hosts")).map(({ state, group, tags, note }) => [state, group, tags, note]),
+      [["retired", "office", ["team=shop"], "-it's old"]],
     );
 
     await page.goto(`${open.url}/#/alerts/channels`);
@@ -325,4 +330,60 @@ test("without sign-in, the dialogs show commands that do the same", async (t) =>
     await sees(page, 'ops: "#1"');
   };
   await visit("#/", act, { at: open.url, storageState: undefined });
+});
+
+test("a local link signs in this browser alone, which then edits and silences a host", async (t) => {
+  const name = "büro, pc 🖥";
+  const open = await startStrobe({ args: ["--default-rules", "false", "--set", `agent.instance=${name}`] });
+  t.after(open.stop);
+
+  const act = async (page, context) => {
+    await page.locator("#notifications-off").waitFor();
+    await shows(page, ".next-steps li > :first-child", ["Add a channel", "Add a host", "Add a check", "Collect logs"]);
+    await press(page, "Add a host");
+    await field(page, "Without an agent").check();
+    await fill(page.getByRole("dialog"), { Name: "printer" });
+
+    // The link opens in another tab, and the form keeps what was typed.
+    const command = await page.locator(".needs-link pre").textContent();
+    const [link] = /http\S+/.exec(execFileSync("sh", ["-c", command], { encoding: "utf8" }));
+    const tab = await context.newPage();
+    await tab.goto(link);
+    await tab.waitForURL(`${open.url}/#/`);
+    await tab.close();
+    await press(page, "Add machine");
+    await page.locator("dialog .notice[data-tone=good]").waitFor();
+    await confirm(page, "Close");
+    await shows(page, ".next-steps li > :first-child", ["Add a channel", "Add a check", "Collect logs"]);
+    assert.deepEqual(await context.cookies(), []);
+
+    await follow(page, name);
+    await press(page, `Edit ${name}`);
+    await fill(page.getByRole("dialog"), { Tags: "team=shop, büro", Note: "Under the desk", Link: "wiki.invalid/pc" });
+    await checkAccessibility(page, "dialog");
+    await confirm(page, "Save");
+    await sees(page, "Under the desk");
+    assert.equal(await page.locator(".machine-link").getAttribute("href"), "https://wiki.invalid/pc");
+
+    await press(page, `Silence ${name}`);
+    await fill(page.getByRole("dialog"), { Reason: "moving" });
+    await confirm(page, "Silence");
+    await open.fire([{ labels: { alertname: "Off", instance: name } }]);
+    await page.locator(".host-alerts", { hasText: "silenced" }).waitFor();
+    await follow(page, "#team=shop");
+    await shows(page, ".host, .machine-name > :first-child", [name]);
+
+    await follow(page, "Settings");
+    await follow(page, "Audit log");
+    const [download] = await Promise.all([page.waitForEvent("download"), press(page, "Download CSV")]);
+    assert.match(readFileSync(await download.path(), "utf8"), /hosts\/set/);
+
+    await press(page, "Sign out");
+    await page.locator("#account").waitFor({ state: "detached" });
+    await page.goto(link);
+    await page.locator(".needs-link").waitFor();
+    assert.equal(page.url(), `${open.url}/#/local-sign-in`);
+    await checkAccessibility(page, ".notice[data-tone=alarm]");
+  };
+  await visit("#/", act, { at: open.url, storageState: undefined, axe: true, tolerate: /status of 403/ });
 });

@@ -7,12 +7,15 @@ import { load } from "./load.mjs";
 const [
   { FleetStore },
   selection,
-  { parseView, viewQuery },
+  { layoutOf, parseView, viewQuery },
   heat,
   { factsOf },
   { combine, COMPARISONS },
   copyable,
   addHost,
+  { trendsOf },
+  { listProblems },
+  edit,
 ] = await Promise.all(
   [
     "pages/fleet/store",
@@ -23,6 +26,9 @@ const [
     "pages/compare/charts",
     "ui/copyable",
     "pages/fleet/broker-address",
+    "pages/fleet/card-trends",
+    "pages/fleet/problem-list",
+    "pages/host/edit-changes",
   ].map(load),
 );
 
@@ -86,7 +92,7 @@ test("averages leave out hosts that are not up or have no value", () => {
 
 test("a view survives its URL, and invalid parameters are dropped", () => {
   const again = (query) => decodeURIComponent(viewQuery(parseView(new URLSearchParams(query))));
-  for (const query of ["", "columns=", "q=db&sort=-label:rack&by=site&columns=rack,site&heat=full"])
+  for (const query of ["", "view=table", "columns=", "q=db&sort=-label:rack&by=site&columns=rack,site&heat=full"])
     assert.equal(again(query), query);
   assert.equal(again("heat=toString&sort=label:&columns=a,a,,b,c,d,e"), "columns=a,b,c,d");
 });
@@ -149,4 +155,39 @@ test("a broker that listens on every interface is given the page's host name", (
     listening.map((address) => addHost.brokerAddress(address, "mon")),
     ["mon:7900", "mon:7801", "192.0.2.1:7801", "mon:7801"],
   );
+});
+
+test("up to 12 hosts are cards, unless the URL has a setting of the table", () => {
+  const layout = (query, hostCount) => layoutOf(parseView(new URLSearchParams(query)), hostCount);
+  assert.deepEqual([layout("", 12), layout("q=db", 1), layout("", 13)], ["cards", "cards", "table"]);
+  for (const query of ["view=table", "sort=cpu", "by=rack", "columns="]) assert.equal(layout(query, 1), "table", query);
+  assert.equal(layout("heat=cpu", 1), "heat");
+});
+
+test("a card's line bridges a missed update, but not an outage", () => {
+  const readings = new Map([1, 3, 10].map((second) => [second, { cpu: second }]));
+  const { cpu } = trendsOf((second) => readings.get(second), 10);
+  assert.deepEqual(cpu.slice(-11), [null, 1, 1, 3, 3, 3, 3, null, null, null, 10]);
+});
+
+test("the problems leave out a host that may be off, and name a site without its scheme and query", () => {
+  const problems = listProblems({
+    hosts: ["laptop", "db"].map((id) => up(id, { state: "lost" })),
+    checks: [{ instance: "shop.example", check: "https://shop.example/cart?id=1", state: "down" }],
+    failedProbes: [],
+    faults: new Map(),
+    notAlwaysOn: new Set(["laptop"]),
+  });
+  assert.deepEqual(
+    problems.map(({ title, examples }) => `${title}: ${examples.map(({ text }) => text)}`),
+    ["1 host lost: db", "1 check down: shop.example/cart"],
+  );
+});
+
+test("editing a machine changes only the fields that differ", () => {
+  const machine = { tags: ["eu", "old"], note: "spare", link: "https://wiki.example/a", address: "10.0.0.1" };
+  const flags = (typed) => edit.changeFlags(edit.changesOf(machine, { ...edit.fieldsOf(machine), ...typed }));
+  assert.deepEqual(flags({}), []);
+  assert.deepEqual(flags({ tags: "eu,, team=shop , eu" }), ["--add-tag=team=shop", "--remove-tag=old"]);
+  assert.deepEqual(flags({ note: " ", link: "nas:5000" }), ["--note=", "--link=https://nas:5000"]);
 });

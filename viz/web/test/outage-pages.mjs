@@ -43,7 +43,7 @@ async function whileDown(server, signal, act) {
 
 test("a lost connection is reported, and restored without a reload", () =>
   visit(strobe.url, "#/", async (page) => {
-    await page.locator(".fleet tbody tr").waitFor();
+    await page.locator(".host-card").waitFor();
     await whileDown(strobe, "SIGKILL", async () => {
       await page.locator("#banner").getByText("Strobe is not responding").waitFor();
       await page.locator("#announcer").getByText("Disconnected").waitFor({ state: "attached" });
@@ -92,10 +92,11 @@ test("a separate dashboard below the path of a proxy shows this machine, live an
   const port = await startNginx(t, RECIPE.replace("127.0.0.1:7800", dashboard.host), "http");
   const act = async (page) => {
     await isLive(page);
+    await page.getByRole("link", { name: "Settings" }).click();
     await page.getByRole("link", { name: "Cluster" }).click();
     await page.locator(".broker .badge").waitFor();
     await page.getByRole("link", { name: "Fleet" }).click();
-    await page.locator(".fleet").getByRole("link", { name: "this-machine" }).click();
+    await page.locator(".host-cards").getByRole("link", { name: "this-machine" }).click();
     await pickTime(page, "Last 1 minute");
     await chartsLoaded(page);
 

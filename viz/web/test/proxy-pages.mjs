@@ -50,7 +50,7 @@ for (const scheme of ["http", "https"])
     const { strobe, page } = await open(t, { scheme });
     await strobe.addUser("ada", "viewer");
     await signIn(page, "ada");
-    await page.locator(".fleet").getByRole("link", { name: "web-1" }).waitFor();
+    await page.locator(".host-cards").getByRole("link", { name: "web-1" }).waitFor();
     assert.doesNotMatch(strobe.output(), /rejected a request/);
   });
 

@@ -20,6 +20,7 @@ test("each URL opens its page", () => {
     ["#/?q=a%3F&sort=-cpu", "Fleet", {}, "q=a%3F&sort=-cpu"],
     ["#/host/a%2Fb%20c?range=1m", "Host", { id: "a/b c" }, "range=1m"],
     ["#/host/%E0%A4%A", "Host", { id: "%E0%A4%A" }, ""],
+    ["#/settings", "Settings", {}, ""],
     ["#/cluster", "Cluster", {}, ""],
     ["#/checks/detail?host=a&check=icmp", "Check", {}, "host=a&check=icmp"],
     ["#/checks?state=down", "Checks", {}, "state=down"],
@@ -32,6 +33,7 @@ test("each URL opens its page", () => {
     ["#/access/audit?who=a%26b", "Account", { section: "audit" }, "who=a%26b"],
     ["#/sign-in", "Sign in", { section: "sign-in" }, ""],
     ["#/setup?token=a.b-c_d", "Sign in", { section: "setup" }, "token=a.b-c_d"],
+    ["#/local-sign-in?token=a", "Sign in", { section: "local-sign-in" }, "token=a"],
     ["#/trust", "Sign in", { section: "trust" }, ""],
   ])
     assert.deepEqual(match(hash), expected, hash);

@@ -14,7 +14,7 @@ await Promise.all([fleet.addMachines(), fleet.lostHost(), cluster.grow()]);
 await fleet.writeAll([...burstSeries("db-primary"), ...busiestSeries("db-primary")]);
 
 const pages = {
-  fleet: { url: `${fleet.url}/#/`, ready: ".fleet tbody tr" },
+  fleet: { url: `${fleet.url}/#/`, ready: ".host-card" },
   host: { url: `${fleet.url}/${await hostPath(fleet.url, "db-primary", "range=1m")}`, ready: ".card canvas" },
   cluster: { url: `${cluster.url}/#/cluster`, ready: ".shards i" },
 };

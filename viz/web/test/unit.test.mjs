@@ -407,7 +407,7 @@ test("of machines those that are down come first and those out of use last", () 
     ["b2", "b10", "a", "c", "d", "e"],
   );
   assert.deepEqual(all.map(machines.worstCheck), ["down", "down", "failing", "", "up", "down"]);
-  assert.equal(machines.isListed(one("x", "fresh")), false);
+  assert.equal(machines.isListed(one("x", "fresh", "down")), false);
   assert.equal(machines.isListed(one("x", "enrolled")), true);
 });
 

@@ -4,6 +4,7 @@
 
 import { signal } from "@preact/signals";
 import { get, onRefusal, ResponseError } from "./client";
+import { dropLocalCredential, localCredential } from "./credential";
 import type { RequesterDescription } from "./generated";
 
 /** Assumed until the broker has answered, and of a broker too old to know of sign-in. */
@@ -50,6 +51,7 @@ export function watchAccount(changed: (before: RequesterDescription) => void): P
 
   // Another tab may have signed in or out.
   document.addEventListener("visibilitychange", () => document.hidden || void checkAccount());
+  addEventListener("storage", () => void checkAccount());
   return checkAccount();
 }
 
@@ -76,16 +78,23 @@ function inTurn<T>(act: () => Promise<T>): Promise<T> {
 
 async function check(): Promise<void> {
   const before = current.value;
+  const credential = localCredential();
   let nextMs = CHECK_MS;
   try {
     const answer = await get("/api/strobe/v1/whoami", {}, AbortSignal.timeout(TIMEOUT_MS));
     const latest = answer.sign_in ? answer : OPEN;
+
+    // A broker that has restarted no longer knows the credential.
+    if (latest.via !== "link") dropLocalCredential(credential);
 
     // An unchanged answer must not render every component that reads the account.
     if (JSON.stringify(latest) !== JSON.stringify(before)) current.value = latest;
     refusal.value = "";
     if (latest.identity !== null) nextMs = SIGNED_IN_CHECK_MS;
   } catch (error) {
+    // The credential would replace the password that the browser sends to a proxy.
+    if (error instanceof ResponseError && error.status === 401) dropLocalCredential(credential);
+
     // A broker that is away has signed nobody out, so what was known stays. An old one has no such route.
     const isOldBroker = error instanceof ResponseError && error.status === 404;
     refusal.value = error instanceof ResponseError && !isOldBroker ? error.message : "";

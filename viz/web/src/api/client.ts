@@ -2,6 +2,7 @@
 // The literal path decides the types of the parameters, the body and the response.
 
 import { syncClock } from "./clock";
+import { localCredential } from "./credential";
 import type { Body, Method, Params, Path, Result } from "./route-types";
 
 /** A list repeats its name, and null is left out. */
@@ -64,6 +65,11 @@ export async function getText(path: string, signal?: AbortSignal): Promise<strin
   return (await send("GET", path, { signal }, "text/plain")).text();
 }
 
+/** For a download. A plain link would not carry the credential of a local sign-in. */
+export async function getBlob<P extends Path<"GET">>(path: P, params: Params<"GET", P>): Promise<Blob> {
+  return (await send("GET", path, { query: params as RequestFields }, "*/*")).blob();
+}
+
 /** Posts to a route that responds with plain text. `params` are sent as a form, unless they belong in the URL. */
 export async function postForText<P extends Path<"POST">>(
   path: P,
@@ -108,9 +114,11 @@ async function exchange(method: Method, path: string, options: RequestOptions): 
 async function send(method: Method, path: string, options: RequestOptions, accept: string): Promise<Response> {
   const { query, body, signal = null } = options;
   const url = requestUrl(path, query);
+  const credential = localCredential();
+  const headers = { accept, ...(credential && { authorization: `Bearer ${credential}` }) };
   let response: Response;
   try {
-    response = await fetch(url, { method, body: encodeBody(body), signal, headers: { accept } });
+    response = await fetch(url, { method, body: encodeBody(body), signal, headers });
   } catch (error) {
     if (signal?.aborted) throw error;
     throw new Error("Strobe is not responding. It may be stopped, or the network may be down.");

@@ -22,7 +22,7 @@ export function alertsLink(section: string, query: RequestFields = {}): string {
 /** A rule has no chart whose step could set the interval variables. */
 export function newRuleLink(query: string, language: "promql" | "logql"): string {
   const expr = query.replace(/\$\{?__((rate_)?interval|auto)\b\}?/g, "5m");
-  return alertsLink("edit-rule", { expr, language: language === "logql" ? language : null });
+  return alertsLink("new-rule", { expr, language: language === "logql" ? language : null });
 }
 
 export function hostLink(id: string, query: RequestFields | URLSearchParams = {}): string {

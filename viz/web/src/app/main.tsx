@@ -52,6 +52,14 @@ function superviseConnection(): void {
 
 function onAccountChange(before: RequesterDescription): void {
   if (!visit.value) return;
+
+  // A local link does not change which hosts may be seen. The page stays, with what was typed into its forms.
+  const both = [before, account()];
+  if (both.every(({ via, identity, may }) => may.read && (via === "link" || identity === null))) {
+    refreshQueries();
+    return;
+  }
+
   if (before.identity !== null) storeUnsavedWork(before.identity);
   live.stop();
   visit.value = null;

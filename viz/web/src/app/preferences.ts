@@ -1,6 +1,6 @@
 // What this browser remembers of its user. Where storage is off, it lasts as long as the page.
 
-type PreferenceName = "name" | "sound" | "notify" | "rule-draft" | "time-zone";
+type PreferenceName = "name" | "sound" | "notify" | "rule-draft" | "time-zone" | "credential" | "hide-next-steps";
 
 const unsaved = new Map<PreferenceName, string>();
 

@@ -3,8 +3,12 @@
 import type { VNode } from "preact";
 import { account } from "../api/account";
 import { now } from "../api/clock";
+import { useIsPhone } from "../ui/phone";
+import { Popover } from "../ui/popover";
+import { AlertCount } from "./alert-count";
 import { ConnectionStatus } from "./connection";
-import { basePath, substituteFor } from "./route-match";
+import { NotificationsOff } from "./notifications-off";
+import { basePath, type Route, substituteFor } from "./route-match";
 import { link, visit } from "./router";
 import { ROUTES } from "./routes";
 import { chooseTheme, type ThemeChoice, themeChoice } from "./theme";
@@ -14,32 +18,68 @@ const NEXT_THEME: Record<ThemeChoice, ThemeChoice> = { system: "dark", dark: "li
 const THEME_NAMES: Record<ThemeChoice, string> = { system: "Auto theme", light: "Light theme", dark: "Dark theme" };
 
 export function TopBar(): VNode {
+  const isFolded = useIsPhone() && account().may.read;
   return (
     <header class="top">
       <a class="brand" href="#/">
         <img src="icon.svg" width="24" height="24" alt="" />
-        Strobe
+        <span class="label">Strobe</span>
       </a>
-      <Menu />
+      {!isFolded && <Menu />}
+      <NotificationsOff />
       <ZoneTag />
       <ConnectionStatus />
-      <ThemeButton />
+      {!isFolded && <ThemeButton />}
       <AccountLink />
+      {isFolded && <FoldedMenu />}
     </header>
   );
 }
 
 function Menu(): VNode {
-  const entries = ROUTES.filter((route) => route.isInMenu && substituteFor(route, account()) === null);
   return (
     <nav class="pages" aria-label="Pages" hidden={!account().may.read}>
-      {entries.map((route) => (
+      {menuEntries().map((route) => (
         <a key={route.path} href={link(basePath(route))} aria-current={ariaCurrent(basePath(route))}>
           {route.title} {route.badge && <route.badge />}
         </a>
       ))}
     </nav>
   );
+}
+
+/** The button has the count of alerts, which must be visible while the menu is closed. */
+function FoldedMenu(): VNode {
+  const button = (
+    <>
+      <span aria-hidden="true">☰</span> Menu <AlertCount />
+    </>
+  );
+  return (
+    <nav class="pages" aria-label="Pages">
+      <Popover button={button}>
+        {(close) => (
+          <>
+            {menuEntries().map((route) => (
+              <a
+                key={route.path}
+                href={link(basePath(route))}
+                aria-current={ariaCurrent(basePath(route))}
+                onClick={close}
+              >
+                {route.title}
+              </a>
+            ))}
+            <ThemeButton />
+          </>
+        )}
+      </Popover>
+    </nav>
+  );
+}
+
+function menuEntries(): Route[] {
+  return ROUTES.filter((route) => route.isInMenu && substituteFor(route, account()) === null);
 }
 
 /** Every page's times are in this zone, so it must not be mistaken for the browser's. */

@@ -28,6 +28,8 @@ const KIND_COLORS: Record<TimeMark["kind"], string> = {
   configuration: "var(--line-3)",
   annotation: "var(--calm)",
 };
+/** The labels of the lines whose colour would not explain them. */
+const KIND_NAMES: Partial<Record<TimeMark["kind"], string>> = { burst: "Burst", configuration: "Config change" };
 /** The audited routes that change what Strobe collects or alerts on, or how the cluster is laid out. */
 const CONFIGURATION_ROUTES = /^(config\/|rules\/|alerts\/(reload|apply)|\/-\/reload|cluster\/(?!token))/;
 
@@ -61,7 +63,8 @@ export function useStrobeMarks(
 }
 
 export function chartMark({ kind, fromMs, toMs = fromMs, text, color }: TimeMark): ChartMark {
-  return { fromMs, toMs, tone: "warn", description: text, color: color ?? KIND_COLORS[kind] };
+  const name = KIND_NAMES[kind];
+  return { fromMs, toMs, tone: "warn", description: text, color: color ?? KIND_COLORS[kind], ...(name && { name }) };
 }
 
 async function loadAlerts({ fromMs, toMs, instances }: MarkRequest, signal: AbortSignal): Promise<TimeMark[]> {

@@ -16,9 +16,10 @@ export function stateLabel(state: string): string {
   return STATE_LABELS[state] ?? state;
 }
 
-export function StateBadge({ state }: { state: string }): VNode {
+/** `isExpected` takes the colour from a state that is no problem for this host. */
+export function StateBadge({ state, isExpected = false }: { state: string; isExpected?: boolean }): VNode {
   return (
-    <span class="badge" data-state={state}>
+    <span class="badge" data-state={state} data-expected={isExpected || undefined}>
       {stateLabel(state)}
     </span>
   );

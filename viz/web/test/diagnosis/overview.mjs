@@ -121,7 +121,7 @@ test("the fleet leads with the checks, probes and targets that are down, and wit
     await link(problems, `switch-1 ${check}`).waitFor();
     await link(problems, `nodes ${exporter.address}`).waitFor();
     await link(problems, `${probesDown} probe down`).waitFor();
-    await link(problems, "https://down.example.org/").waitFor();
+    await link(problems, "down.example.org").waitFor();
     await link(problems, `QueueLong on ${HOST}`).waitFor();
     assert.match(await problems.textContent(), /unattended alertsShopDown.*QueueLong/);
     assert.ok((await problems.boundingBox()).y < (await page.locator(".fleet").boundingBox()).y);
@@ -133,5 +133,5 @@ test("the fleet leads with the checks, probes and targets that are down, and wit
     await link(problems, `${targetsDown} target down`).click();
     await page.locator(".target[data-state=down]").waitFor();
   };
-  await visit("#/", act, { axe: true });
+  await visit("#/?view=table", act, { axe: true });
 });

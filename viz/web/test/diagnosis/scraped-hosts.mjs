@@ -62,6 +62,8 @@ test("a host with only a node_exporter is in the fleet, has a page, and can be c
     await checkLayouts(page, "scraped-host", "#chart-cpu canvas");
 
     await link(page, "Fleet").click();
+    await page.locator(".host-card", { hasText: PUSHED }).getByText("75.0 %").waitFor();
+    await page.getByLabel("Table", { exact: true }).check();
     for (const name of [PUSHED, HOST]) await page.getByLabel(`Compare ${name}`).check();
     await link(page, "Compare 2 selected").click();
     await page.locator("#chart-memory .legend", { hasText: /9100\s*75\.0 %/ }).waitFor();
@@ -76,7 +78,7 @@ test("a scraped host that is down is lost, and its page and its alert lead to th
   await until("the scrape fails", async () => (await promql(`up{instance="${address}"}`)) === 0);
   await strobe.fire([{ labels: { alertname: "HostLost", instance: address, job: "nodes" } }]);
 
-  await visit("#/", async (page) => {
+  await visit("#/?view=table", async (page) => {
     await rowOf(page, address).getByText("Lost", { exact: true }).waitFor();
     await link(page.locator(".fleet"), address).click();
     await page.locator(".events", { hasText: /scrape failed: .*503/i }).waitFor();

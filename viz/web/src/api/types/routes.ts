@@ -1,4 +1,4 @@
-// The routes that generated.ts does not describe: those of the Prometheus API, and those that viz answers itself.
+// The routes that generated.ts does not describe: those of the Prometheus and Loki APIs, and those that viz answers itself.
 
 import type { LabelValues, MatrixResponse, TsdbStatus } from "./prometheus";
 
@@ -8,6 +8,7 @@ export interface OtherRoutes {
   "POST /api/v1/query_range": RangeQuery;
   "GET /api/v1/label/__name__/values": { params: Partial<SeriesSearch>; body: never; response: LabelValues };
   "GET /api/v1/label/instance/values": { params: SeriesSearch; body: never; response: LabelValues };
+  "GET /loki/api/v1/label/service_name/values": { params: { start: number }; body: never; response: LabelValues };
   "GET /api/v1/status/tsdb": { params: { limit: string; "match[]"?: string }; body: never; response: TsdbStatus };
   "GET /-/certificate": { params: NoParams; body: never; response: CertificateInfo };
   "GET /-/refusal": { params: { attempt: number }; body: never; response: SocketRefusal };

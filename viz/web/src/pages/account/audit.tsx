@@ -1,19 +1,21 @@
 // The audit log of all brokers, newest first. The filters and the position are in the URL.
 
 import { useState } from "preact/hooks";
-import { get, requestUrl } from "../../api/client";
+import { get, getBlob } from "../../api/client";
 import type { AuditListing } from "../../api/generated";
 import { useQuery } from "../../api/query";
 import type { Params } from "../../api/route-types";
 import { currentQuery } from "../../app/router";
 import { parseZoned } from "../../app/time-zone";
 import { Button } from "../../ui/button";
+import { download } from "../../ui/download";
 import { TextField } from "../../ui/field";
 import { ListCard } from "../../ui/list";
 import { FilterBox, FilterChips, setFilter } from "../../ui/list-controls";
 import { QueryView } from "../../ui/query-view";
 import { EmptyState, Hint, Notice } from "../../ui/status";
-import { sentence } from "../../ui/text";
+import { errorSentence, sentence } from "../../ui/text";
+import { toast } from "../../ui/toast";
 import { AuditRow } from "./audit-row";
 
 const ENTRIES_PER_PAGE = 50;
@@ -59,12 +61,11 @@ function DayFilter({ name, label }: { name: string; label: string }) {
 }
 
 function AuditEntries({ page: { entries, next, warnings } }: { page: AuditListing }) {
-  const fields = { ...filterOf(currentQuery()), format: "csv", limit: EXPORT_ENTRIES_MAX };
-  const download = (
+  const exportButton = (
     <Hint>
-      <a href={requestUrl("/api/strobe/v1/audit/entries", fields)} download>
+      <Button variant="plain" onClick={downloadCsv}>
         Download CSV
-      </a>
+      </Button>
       {` of the newest ${EXPORT_ENTRIES_MAX.toLocaleString("en")} matches`}
     </Hint>
   );
@@ -79,7 +80,7 @@ function AuditEntries({ page: { entries, next, warnings } }: { page: AuditListin
       {entries.length === 0 ? (
         <EmptyState title="No entry matches">Try fewer words or other dates.</EmptyState>
       ) : (
-        <ListCard name="log" title="Changes and sign-ins" extra={download}>
+        <ListCard name="log" title="Changes and sign-ins" extra={exportButton}>
           {entries.map((entry) => (
             <AuditRow key={`${entry.broker} ${entry.n}`} entry={entry} />
           ))}
@@ -88,6 +89,15 @@ function AuditEntries({ page: { entries, next, warnings } }: { page: AuditListin
       <CursorPager next={next} />
     </>
   );
+}
+
+async function downloadCsv(): Promise<void> {
+  const fields = { ...filterOf(currentQuery()), format: "csv", limit: EXPORT_ENTRIES_MAX };
+  try {
+    download("strobe-audit.csv", await getBlob("/api/strobe/v1/audit/entries", fields));
+  } catch (error) {
+    toast(`Cannot download the audit log. ${errorSentence(error)}`);
+  }
 }
 
 function CursorPager({ next }: { next: string | null }) {

@@ -1,11 +1,13 @@
-// The account page, with the tabs that only administrators have.
+// The account page, and the pages of Settings that only administrators have.
 
 import { account } from "../../api/account";
-import { link, type PageProps } from "../../app/router";
+import { strobeCommand } from "../../api/command";
+import type { PageProps } from "../../app/router";
 import { Button } from "../../ui/button";
+import { NeedsLink } from "../../ui/needs-link";
 import { Page } from "../../ui/page";
-import { EmptyState } from "../../ui/status";
-import { Tabs } from "../../ui/tabs";
+import { EmptyState, Hint } from "../../ui/status";
+import { SettingsTabs } from "../settings/tabs";
 import { AuditLog } from "./audit";
 import { Keys } from "./keys";
 import { OwnAccount, signOut } from "./own-account";
@@ -18,13 +20,15 @@ const SECTIONS = [
   { path: "keys", label: "Keys", Content: Keys },
   { path: "sessions", label: "Sessions", Content: AllSessions },
   { path: "audit", label: "Audit log", Content: AuditLog },
-].map((section) => ({ ...section, href: link(section.path ? `/access/${section.path}` : "/access") }));
+];
 
 export default function AccountPage({ params }: PageProps) {
   const section = SECTIONS.find(({ path }) => path === params["section"]) ?? SECTIONS[0]!;
-  const actions = account().via === "session" && <Button onClick={signOut}>Sign out</Button>;
+  const { via } = account();
+  const actions = (via === "session" || via === "link") && <Button onClick={signOut}>Sign out</Button>;
   return (
     <Page title={section.label} actions={actions} class="access">
+      <SettingsTabs path={section.path ? `/access/${section.path}` : "/access"} />
       <PermittedSection section={section} />
     </Page>
   );
@@ -34,9 +38,14 @@ function PermittedSection({ section }: { section: (typeof SECTIONS)[number] }) {
   const { identity, role, may } = account();
   if (identity === null) {
     return (
-      <EmptyState title="You are not signed in">
-        This server does not require sign-in. Use the command line: <code>strobe user, strobe key, strobe audit</code>
-      </EmptyState>
+      <section class="sheet padded column">
+        <h2>You are not signed in</h2>
+        <NeedsLink />
+        <Hint>
+          This server does not require sign-in. On the broker's machine, <code>{strobeCommand("user list")}</code> lists
+          the users. The commands <code>key</code> and <code>audit</code> do the same for keys and the audit log.
+        </Hint>
+      </section>
     );
   }
   if (section.path && !may.administer) {
@@ -46,10 +55,5 @@ function PermittedSection({ section }: { section: (typeof SECTIONS)[number] }) {
       </EmptyState>
     );
   }
-  return (
-    <>
-      {may.administer && <Tabs label="Access pages" tabs={SECTIONS} current={section.href} />}
-      <section.Content />
-    </>
-  );
+  return <section.Content />;
 }

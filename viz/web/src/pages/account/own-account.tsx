@@ -2,6 +2,7 @@
 
 import { account, changeSession } from "../../api/account";
 import { post } from "../../api/client";
+import { dropLocalCredential, localCredential } from "../../api/credential";
 import { setPreference } from "../../app/preferences";
 import { leaveSignOutNote } from "../../app/sign-out-note";
 import { Actions, Button } from "../../ui/button";
@@ -14,8 +15,9 @@ import { confirmChange, toast } from "../../ui/toast";
 import { RightsTags, ROLES } from "./rights";
 import { Sessions } from "./sessions";
 
-/** Explains why there is no button to sign out. */
+/** The ways to be signed in without a session. */
 const SIGN_IN_METHODS: Record<string, string> = {
+  link: "You are signed in with a local link, in this browser only, until you sign out or Strobe restarts.",
   key: "You are signed in with a key that this browser or a proxy sends.",
   certificate: "You are signed in with a client certificate. To sign out, remove it from the browser.",
   proxy: "You are signed in through the proxy in front of Strobe. Sign out there.",
@@ -42,7 +44,7 @@ export function OwnAccount() {
           {has_password && <Button onClick={() => openDialog(<PasswordDialog />)}>Change password</Button>}
         </Actions>
       </section>
-      {via !== "key" && <Sessions owners="own" />}
+      {via !== "key" && via !== "link" && <Sessions owners="own" />}
     </div>
   );
 }
@@ -51,6 +53,14 @@ export function OwnAccount() {
 export function signOut(): Promise<void> {
   return changeSession(async () => {
     await post("/api/strobe/v1/sign-out", {});
+
+    // The end of a local link leads to no sign-in page, and to no reload.
+    if (account().via === "link") {
+      dropLocalCredential(localCredential());
+      toast("You are signed out.");
+      location.replace("#/");
+      return;
+    }
     leaveSignOutNote("You are signed out.");
 
     // The next user of this browser must not find this one's draft or page.

@@ -5,6 +5,7 @@ import { get } from "../../api/client";
 import { useQuery } from "../../api/query";
 import { alertsLink } from "../../app/links";
 import { sentence } from "../../ui/text";
+import { SettingsTabs } from "../settings/tabs";
 import { BrokerCard } from "./broker-card";
 import { type MeasuredBroker, measureBrokers } from "./rates";
 import { ShardMap } from "./shard-map";
@@ -26,6 +27,7 @@ export default function ClusterPage() {
         <h1 tabIndex={-1}>Cluster</h1>
         <p class="facts">{data && describe(data.state)}</p>
       </div>
+      <SettingsTabs path="/cluster" />
       <div role="status">
         {error !== null && (
           <p class="wrong">

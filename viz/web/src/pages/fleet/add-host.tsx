@@ -1,6 +1,6 @@
 // The dialog that adds a host: the commands that install an agent, or a form for a machine without one.
 //
-// Without sign-in, the broker accepts no such changes over HTTP. The dialog then shows the `strobe` command instead.
+// Without sign-in or a local link, the broker accepts no such changes over HTTP. The dialog then shows the `strobe` command instead.
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
@@ -10,12 +10,12 @@ import type { ListedMachine } from "../../api/generated";
 import { refreshQueries } from "../../api/query";
 import { link } from "../../app/links";
 import { Actions, Button } from "../../ui/button";
-import { Copyable, shellCommand } from "../../ui/copyable";
 import { InfoDialog, openDialog } from "../../ui/dialog";
 import { FieldRow, RadioGroup, TextField } from "../../ui/field";
 import { Form, FormError, useSubmission } from "../../ui/form";
 import { useKeptFields } from "../../ui/kept-fields";
 import { Hint, Notice } from "../../ui/status";
+import { HostCommand } from "../host/command";
 import { canOfferHostChanges } from "../host/retire";
 import { AgentCommands } from "./agent-commands";
 import { Arrivals } from "./arrivals";
@@ -30,7 +30,7 @@ export function AddHostButton({ hosts }: { hosts: ListedMachine[] }): VNode | nu
   return <Button onClick={() => openDialog(<AddHostDialog hosts={hosts} />)}>Add host</Button>;
 }
 
-function AddHostDialog({ hosts }: { hosts: ListedMachine[] }): VNode {
+export function AddHostDialog({ hosts }: { hosts: ListedMachine[] }): VNode {
   const [kind, setKind] = useState("agent");
   return (
     <InfoDialog title="Add a host">
@@ -77,10 +77,10 @@ function AgentSteps(): VNode {
         </Form>
       ) : (
         <>
-          <Copyable text="strobe token create" />
+          <HostCommand words={["token", "create"]} />
           <TextField
             label="Token"
-            help="Run the command on the broker's machine, and paste its output here."
+            help="Paste the output of that command here."
             code
             value={token}
             onValue={setToken}
@@ -144,10 +144,7 @@ function MachineForm({ hosts }: { hosts: ListedMachine[] }): VNode {
           </Button>
         </Actions>
       ) : (
-        <>
-          <p>Run this on the broker's machine. With sign-in, operators can add machines here.</p>
-          <Copyable text={shellCommand("strobe", "hosts", "add", host || "NAME", ...flags)} />
-        </>
+        <HostCommand words={["hosts", "add", host || "NAME", ...flags]} />
       )}
     </Form>
   );

@@ -80,10 +80,13 @@ export function matches(host: LiveHost | ListedMachine, filter: string, more = "
     .every((word) => text.includes(word));
 }
 
-/** A host's address, group, tags and labels, as `matches` takes them. */
+/** A host's address, group, tags, labels, note and checks, such as `tcp:22 down`, as `matches` takes them. */
 export function searchTerms(info: ListedMachine | undefined): string {
   const labels = Object.entries(info?.labels ?? {}).map(([name, value]) => `${name}=${value}`);
-  return [info?.address, info?.group, ...(info?.tags ?? []), ...labels].filter(Boolean).join(" ");
+  const checks = (info?.checks ?? []).map(({ check, state }) => `${check} ${state}`);
+  return [info?.address, info?.group, ...(info?.tags ?? []), ...labels, info?.note, ...checks]
+    .filter(Boolean)
+    .join(" ");
 }
 
 /** In the order of `RESOURCES`. */

@@ -1,4 +1,4 @@
-// The controls above the fleet: the filter, grouping, label columns, the choice of table or heat map, and comparing.
+// The controls above the fleet: the filter, grouping, label columns, the choice of the layout, and comparing.
 
 import type { Signal } from "@preact/signals";
 import type { VNode } from "preact";
@@ -9,10 +9,13 @@ import { FormDialog, openDialog } from "../../ui/dialog";
 import { RadioGroup, SelectField } from "../../ui/field";
 import { Hint } from "../../ui/status";
 import { type HostGroup, PROPERTIES } from "./selection";
-import { type FleetView, HEAT_FIGURES, type HeatFigure, LABEL_COLUMNS_MAX } from "./view";
+import { type FleetLayout, type FleetView, HEAT_FIGURES, type HeatFigure, LABEL_COLUMNS_MAX } from "./view";
 
 interface FleetControlsProps {
   view: FleetView;
+  layout: FleetLayout;
+  /** The fleet is small enough. */
+  offersCards: boolean;
   /** The names of the fleet's labels. */
   labels: string[];
   /** The label columns that the table shows. */
@@ -24,8 +27,14 @@ interface FleetControlsProps {
 
 /** The width below which fleet.css gives each host 2 lines. */
 const NARROW = "(max-width: 1100px)";
+const LAYOUT_CHANGES: Record<FleetLayout, Partial<FleetView>> = {
+  cards: { heat: null, wantsTable: false, sort: "", groupBy: "", columns: null },
+  table: { heat: null, wantsTable: true },
+  heat: { heat: "worst" },
+};
 
-export function FleetControls({ view, labels, columns, onChange, onEnterTable }: FleetControlsProps): VNode {
+export function FleetControls(props: FleetControlsProps): VNode {
+  const { view, layout, offersCards, labels, columns, onChange, onEnterTable } = props;
   const names = [...new Set([...labels, ...PROPERTIES, ...columns])];
   const chooseColumns = () =>
     openDialog(<ColumnsDialog names={names} initial={columns} onChoose={(chosen) => onChange({ columns: chosen })} />);
@@ -41,7 +50,7 @@ export function FleetControls({ view, labels, columns, onChange, onEnterTable }:
         <input
           type="search"
           id="filter"
-          aria-label="Filter hosts by name, state, label, group, tag, address, kernel or version"
+          aria-label="Filter hosts by name, state, label, group, tag, note, check, address, kernel or version"
           placeholder="Filter hosts"
           autocomplete="off"
           spellcheck={false}
@@ -52,26 +61,27 @@ export function FleetControls({ view, labels, columns, onChange, onEnterTable }:
       </search>
       <RadioGroup
         label="View"
-        value={view.heat ? "heat" : "table"}
-        choices={{ table: "Table", heat: "Heat map" }}
-        onValue={(value) => onChange({ heat: value === "heat" ? "worst" : null })}
+        value={layout}
+        choices={{ ...(offersCards && { cards: "Cards" }), table: "Table", heat: "Heat map" }}
+        onValue={(chosen) => onChange(LAYOUT_CHANGES[chosen as FleetLayout])}
       />
-      <SelectField
-        label="Group by"
-        value={view.groupBy}
-        choices={{ "": "nothing", ...Object.fromEntries(names.map((name) => [name, name])) }}
-        onValue={(groupBy) => onChange({ groupBy })}
-      />
-      {view.heat ? (
+      {layout !== "cards" && (
+        <SelectField
+          label="Group by"
+          value={view.groupBy}
+          choices={{ "": "nothing", ...Object.fromEntries(names.map((name) => [name, name])) }}
+          onValue={(groupBy) => onChange({ groupBy })}
+        />
+      )}
+      {view.heat && (
         <SelectField
           label="Colour"
           value={view.heat}
           choices={HEAT_FIGURES}
           onValue={(heat) => onChange({ heat: heat as HeatFigure })}
         />
-      ) : (
-        <Button onClick={chooseColumns}>Columns…</Button>
       )}
+      {layout === "table" && <Button onClick={chooseColumns}>Columns…</Button>}
     </div>
   );
 }

@@ -1,4 +1,4 @@
-// The fleet page: a table with one row per host, with those that need attention first, or a heat map.
+// The fleet page: a card for each of a few hosts, a table with those that need attention first, or a heat map.
 // view.ts describes its URL.
 
 import { useSignal } from "@preact/signals";
@@ -11,11 +11,14 @@ import { type PageProps, replaceQuery } from "../../app/router";
 import { DialogOutlet } from "../../ui/dialog";
 import { AddHostButton } from "./add-host";
 import { BrokerWarnings, useBrokerWarnings } from "./brokers";
+import { HostCards } from "./cards";
 import { CompareButton, FleetControls, useIsNarrow } from "./controls";
 import { faultsByHost, useHardwareFaults } from "./hardware";
 import { HeatMap } from "./heat-map";
 import { Machines, selectMachines } from "./machines";
+import { NextSteps } from "./next-steps";
 import { NoHosts } from "./no-hosts";
+import { useNotAlwaysOn } from "./not-always-on";
 import { Problems } from "./problems";
 import { useScrapedHosts } from "./scraped";
 import { labelNames } from "./selection";
@@ -24,7 +27,7 @@ import { FleetTable, type FleetTableHandle } from "./table";
 import { FleetHeading } from "./tabs";
 import { Totals } from "./totals";
 import { useGroups, useLiveFleet } from "./updates";
-import { type FleetView, parseView, viewQuery } from "./view";
+import { CARD_HOSTS_MAX, type FleetView, layoutOf, parseView, viewQuery } from "./view";
 
 const HOSTS_REFRESH_MS = 15_000;
 const DEFAULT_LABEL_COLUMNS = 2;
@@ -46,15 +49,20 @@ export default function FleetPage({ query }: PageProps): VNode {
   const warnings = useBrokerWarnings();
   const isComplete = warnings.length === 0;
   const hardware = useHardwareFaults();
+  const notAlwaysOn = useNotAlwaysOn();
   const inventory = useMemo(
     () => ({
       hosts: allHosts ? byId(allHosts) : null,
       isComplete,
       faults: faultsByHost(hardware.data ?? [], allHosts ?? []),
+      notAlwaysOn,
     }),
-    [allHosts, isComplete, hardware.data],
+    [allHosts, isComplete, hardware.data, notAlwaysOn],
   );
   const groups = useGroups(store, inventory, view);
+  const active = useMemo(() => store.active(inventory), [groups]);
+  const isSmall = active.length <= CARD_HOSTS_MAX;
+  const layout = layoutOf(view, active.length);
   const machines = useMemo(() => selectMachines(hosts ?? [], view.filter), [hosts, view.filter]);
 
   const labels = useMemo(() => labelNames(allHosts ?? []), [allHosts]);
@@ -65,6 +73,8 @@ export default function FleetPage({ query }: PageProps): VNode {
   );
   const selected = useSignal<ReadonlySet<string>>(new Set());
   const isExplained = store.trouble.value !== null || (view.filter !== "" && machines.length > 0);
+  const focusFirstHost = () =>
+    table.current ? table.current.focusRow(0) : document.querySelector<HTMLElement>(".host-card .host")?.focus();
 
   return (
     <div class="page fleet-page">
@@ -77,7 +87,13 @@ export default function FleetPage({ query }: PageProps): VNode {
         </div>
       </div>
       <Problems store={store} inventory={inventory} machines={hosts} />
-      <FleetControls {...{ view, labels, columns }} onChange={show} onEnterTable={() => table.current?.focusRow(0)} />
+      {isSmall && allHosts && store.nowMs.peek() > 0 && <NextSteps hosts={allHosts} />}
+      <FleetControls
+        {...{ view, layout, labels, columns }}
+        offersCards={isSmall}
+        onChange={show}
+        onEnterTable={focusFirstHost}
+      />
       {store.trouble.value && <p class="note page-note" role="alert">{`No live data: ${store.trouble.value}.`}</p>}
       {scraped.error && !store.trouble.value && (
         <p class="note">{`Cannot load the hosts that have only a node_exporter: ${scraped.error}`}</p>
@@ -92,6 +108,14 @@ export default function FleetPage({ query }: PageProps): VNode {
         )
       ) : view.heat ? (
         <HeatMap groups={groups} groupBy={view.groupBy} figure={view.heat} nowMs={store.nowMs} />
+      ) : layout === "cards" ? (
+        // The cards stay in the order of their names, since one that moves cannot be watched.
+        <HostCards
+          entries={active.filter((entry) => groups[0]!.entries.includes(entry))}
+          instances={active.map(({ host }) => host.peek().instance)}
+          inventory={inventory}
+          nowMs={store.nowMs}
+        />
       ) : (
         <FleetTable
           {...{ groups, view, columns, inventory, selected, isNarrow }}

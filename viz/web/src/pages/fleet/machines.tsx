@@ -1,12 +1,15 @@
-// The list below the fleet table: machines without an agent, retired machines, and the results of checks.
+// The list below the hosts: machines whose agent has never reported or that have none, and retired ones.
 
 import type { VNode } from "preact";
 import { now } from "../../api/clock";
 import type { ListedMachine } from "../../api/generated";
 import { hostLink } from "../../app/links";
+import { Actions } from "../../ui/button";
 import { ago, counted } from "../../ui/format";
 import { groupAndTags, stateLabel } from "../../ui/host-state";
 import { joinFacts } from "../../ui/text";
+import { EditButton } from "../host/edit";
+import { MachineLink } from "../host/machine-link";
 import { canOfferHostChanges, RetireButton } from "../host/retire";
 import { compareNames, matches, searchTerms } from "./attention";
 
@@ -16,21 +19,19 @@ const BADGE_STATES = { up: "fresh", failing: "late", down: "lost" };
 
 /** The machines to list, in order. The filter also matches their checks, such as `tcp:22 down`. */
 export function selectMachines(hosts: ListedMachine[], filter: string): ListedMachine[] {
-  const checksOf = ({ checks }: ListedMachine) => (checks ?? []).map(({ check, state }) => `${check} ${state}`);
-  return hosts
-    .filter((host) => isListed(host) && matches(host, filter, [searchTerms(host), ...checksOf(host)].join(" ")))
-    .sort(compareMachines);
+  return hosts.filter((host) => isListed(host) && matches(host, filter, searchTerms(host))).sort(compareMachines);
 }
 
 export function Machines({ machines }: { machines: ListedMachine[] }): VNode | null {
   if (machines.length === 0) return null;
 
-  const down = machines.filter((machine) => worstCheck(machine) === "down").length;
+  const down = machines.filter((machine) => machine.state !== "retired" && worstCheck(machine) === "down").length;
   return (
-    <section class="machines" aria-label="Machines and checks">
-      <h2>Machines and checks</h2>
+    <section class="machines" aria-label="Other machines">
+      <h2>Other machines</h2>
       <p class="explain">
-        {counted(machines.length, "machine")} listed, {down || "none"} down.
+        {counted(machines.length, "machine")} without an agent, or retired.
+        {down > 0 && ` ${down} with a check that is down.`}
       </p>
       <ul class="machine-list">
         {machines.slice(0, SHOWN_MAX).map((machine) => (
@@ -44,9 +45,9 @@ export function Machines({ machines }: { machines: ListedMachine[] }): VNode | n
   );
 }
 
-/** A host that has an agent and no checks appears only in the fleet table. */
-export function isListed({ state, checks }: ListedMachine): boolean {
-  return !["fresh", "late", "lost"].includes(state) || Boolean(checks?.length);
+/** A host whose agent has reported appears only above, with the number of its checks that fail. */
+export function isListed({ state }: ListedMachine): boolean {
+  return !["fresh", "late", "lost"].includes(state);
 }
 
 /** The worst state of a machine's checks, or the empty text if it has none. */
@@ -71,7 +72,8 @@ function Machine({ machine }: { machine: ListedMachine }): VNode {
     <li data-state={worstCheck(machine) || state}>
       <span class="machine-name">
         {id && state !== "enrolled" ? <a href={hostLink(id)}>{instance}</a> : <span>{instance || id}</span>}
-        <span class="why">{joinFacts(machine.address, ...groupAndTags(machine))}</span>
+        {machine.link && <MachineLink url={machine.link} />}
+        <span class="why">{joinFacts(machine.address, ...groupAndTags(machine), machine.note)}</span>
       </span>
       <span class="machine-state">
         {stateLabel(state)}
@@ -85,7 +87,12 @@ function Machine({ machine }: { machine: ListedMachine }): VNode {
         ))}
         {checks.length === 0 && <span class="why">no checks</span>}
       </span>
-      {canOfferHostChanges() && state !== "enrolled" && <RetireButton machine={machine} variant="plain" />}
+      {canOfferHostChanges() && state !== "enrolled" && (
+        <Actions end>
+          <EditButton machine={machine} variant="plain" />
+          <RetireButton machine={machine} variant="plain" />
+        </Actions>
+      )}
     </li>
   );
 }

@@ -2,6 +2,7 @@
 
 import type { VNode } from "preact";
 import { account } from "../../api/account";
+import { strobeCommand } from "../../api/command";
 import { useBrokerAddress } from "./broker-address";
 import type { FleetStore, Inventory } from "./store";
 
@@ -24,9 +25,9 @@ function FirstSteps(): VNode {
   const broker = useBrokerAddress()?.reachable ?? "HOST:PORT";
   return (
     <p class="note page-note">
-      No host has reported yet. Run “strobe token create” on the broker's machine. Then start an agent on each host with
-      “strobe-agent --broker {broker} --token TOKEN”. The host appears here within seconds, as does one whose
-      node_exporter is scraped.
+      No host has reported yet. Run “{strobeCommand("token create")}” on the broker's machine. Then start an agent on
+      each host with “strobe-agent --broker {broker} --token TOKEN”. The host appears here within seconds, as does one
+      whose node_exporter is scraped.
     </p>
   );
 }

@@ -41,6 +41,8 @@ export interface FleetFacts {
   failedProbes: Labels[];
   /** The hardware faults, by the name of their host. */
   faults: ReadonlyMap<string, HostFaults>;
+  /** The names of the hosts that are no problem while they are off. */
+  notAlwaysOn: ReadonlySet<string>;
   alerts: AlertSummary | null;
   /** The first unattended alerts, by severity. */
   worstAlerts: FiringAlert[];
@@ -56,11 +58,13 @@ export function listProblems({
   targets,
   failedProbes,
   faults,
+  notAlwaysOn,
   alerts,
   worstAlerts,
 }: FleetFacts): Problem[] {
-  const lost = hosts.filter(({ state }) => state === "lost");
-  const late = hosts.filter(({ state }) => state === "late");
+  const alwaysOn = hosts.filter(({ instance }) => !notAlwaysOn.has(instance));
+  const lost = alwaysOn.filter(({ state }) => state === "lost");
+  const late = alwaysOn.filter(({ state }) => state === "late");
   const reporting = hosts.filter(({ state }) => state !== "lost");
   const full = reporting.filter(({ fs }) => (fs ?? 0) >= ALARM);
   const short = reporting.filter(({ mem }) => (mem ?? 0) >= ALARM);
@@ -106,7 +110,7 @@ function checkProblem(checks: CheckFacts[], state: "down" | "failing", tone: Ton
   const affected = checks.filter((check) => check.state === state);
   const examples = affected.slice(0, EXAMPLES_MAX).map(({ instance, check }) => ({
     // A URL usually has the name in it.
-    text: check.includes(`://${instance}`) ? check : `${instance} ${check}`,
+    text: check.includes(`://${instance}`) ? shortUrl(check) : `${instance} ${shortUrl(check)}`,
     href: link("/checks", { q: instance }),
   }));
   const count = affected.length;
@@ -124,7 +128,7 @@ function probeProblem(failed: Labels[]): Problem {
   const href = link(PROBES_PATH);
   const examples = failed
     .slice(0, EXAMPLES_MAX)
-    .map(({ instance = "" }) => ({ text: instance, href: link(PROBES_PATH, { "var-instance": instance }) }));
+    .map(({ instance = "" }) => ({ text: shortUrl(instance), href: link(PROBES_PATH, { "var-instance": instance }) }));
   const count = failed.length;
   return { kind: "probes", title: `${counted(count, "probe")} down`, href, tone: "alarm", count, examples };
 }
@@ -146,4 +150,9 @@ function alertProblem({ counts, severity }: AlertSummary, worst: FiringAlert[]):
   }));
   const title = counted(counts.firing, "unattended alert");
   return { kind: "alerts", title, href: alertsLink(""), tone: toneOf(severity), count: counts.firing, examples };
+}
+
+/** A site is recognised without its scheme and its query. Other text stays as it is. */
+function shortUrl(text: string): string {
+  return text.replace(/^https?:\/\/([^?#]*?)\/?(?:[?#].*)?$/, "$1");
 }

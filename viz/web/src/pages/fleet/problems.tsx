@@ -1,4 +1,4 @@
-// What is wrong in the fleet, above its table. It covers the whole fleet, whatever the filter.
+// What is wrong in the fleet, above its hosts. It covers the whole fleet, whatever the filter.
 
 import type { VNode } from "preact";
 import { useMemo } from "preact/hooks";
@@ -51,6 +51,7 @@ export function Problems({ store, inventory, machines }: ProblemsProps): VNode |
         targets,
         failedProbes: probes ?? [],
         faults: inventory.faults,
+        notAlwaysOn: inventory.notAlwaysOn,
         alerts: summary,
         worstAlerts: worstAlerts ?? [],
       }),
@@ -65,12 +66,14 @@ export function Problems({ store, inventory, machines }: ProblemsProps): VNode |
           <a class="problem" href={href}>
             {title}
           </a>
-          {examples.map((example) => (
-            <a key={example.href + example.text} href={example.href} title={example.text} aria-label={example.label}>
-              {example.text}
-            </a>
-          ))}
-          {count > examples.length && examples.length > 0 && <span>…</span>}
+          <span class="examples">
+            {examples.map((example) => (
+              <a key={example.href + example.text} href={example.href} aria-label={example.label}>
+                {example.text}
+              </a>
+            ))}
+            {count > examples.length && examples.length > 0 && <span>and {count - examples.length} more</span>}
+          </span>
         </li>
       ))}
     </ul>

@@ -4,15 +4,14 @@
 
 import type { ReadonlySignal, Signal } from "@preact/signals";
 import type { ComponentChildren, VNode } from "preact";
-import { alertsOf, toneOf } from "../../api/alert-summary";
 import type { ListedMachine } from "../../api/generated";
 import type { LiveHost } from "../../api/types/live";
-import { alertsLink, COMPARED_HOSTS_MAX, hostLink } from "../../app/links";
+import { COMPARED_HOSTS_MAX, hostLink } from "../../app/links";
 import { Sparkline } from "../../charts/sparkline";
-import { ago, counted, format, percent, whole } from "../../ui/format";
-import { StateBadge } from "../../ui/host-state";
-import { pressureSeverity, saturation, severity, topPressure } from "./attention";
+import { format, percent, whole } from "../../ui/format";
+import { pressureSeverity, severity, topPressure } from "./attention";
 import type { HostFaults } from "./hardware";
+import { alertTag, checkTag, hostBadge, reason } from "./host-status";
 import { labelOf } from "./selection";
 import type { HostEntry } from "./store";
 
@@ -20,6 +19,8 @@ interface HostRowProps {
   entry: HostEntry;
   info: ListedMachine | undefined;
   faults: HostFaults | undefined;
+  /** It is marked as not always on. */
+  mayBeOff: boolean;
   index: number;
   /** The label columns. */
   columns: string[];
@@ -30,9 +31,8 @@ interface HostRowProps {
 
 /** Below this, pressure rounds to 0.0 % and its resource is not named. */
 const PRESSURE_MIN = 0.0005;
-const WARNINGS: Record<string, string> = { "disk busy": "disk busy", "disk full": "low disk space" };
 
-export function HostRow({ entry, info, faults, index, columns, selected, nowMs }: HostRowProps): VNode {
+export function HostRow({ entry, info, faults, mayBeOff, index, columns, selected, nowMs }: HostRowProps): VNode {
   const host = entry.host.value;
   const trend = entry.trend.value;
 
@@ -48,8 +48,9 @@ export function HostRow({ entry, info, faults, index, columns, selected, nowMs }
           {host.instance}
         </a>
         {alertTag(host.instance)}
+        {checkTag(info)}
       </th>
-      {cell("state", <StateBadge state={host.state} />, reason(host, faults, nowMs))}
+      {cell("state", hostBadge(host, mayBeOff), reason(host, faults, nowMs))}
       {columns.map((name) => labelCell(name, labelOf(name, host, info)))}
       {cell("cpu", <Sparkline values={trend.cpu} max={1} />, number(percent(values.cpu), severity(values.cpu)))}
       {shareCell("memory", values.mem, percent)}
@@ -123,41 +124,5 @@ function checkbox({ id, instance }: LiveHost, selected: HostRowProps["selected"]
         onInput={toggle}
       />
     </label>
-  );
-}
-
-function alertTag(instance: string): VNode | null {
-  const alerts = alertsOf(instance);
-  if (!alerts) return null;
-  const tone = alerts.firing > 0 ? toneOf(alerts.severity) : "quiet";
-  return (
-    <a class="tag" href={alertsLink("", { host: instance })} title={`${alerts.firing} unattended`} data-tone={tone}>
-      {counted(alerts.total, "alert")}
-    </a>
-  );
-}
-
-/** Why the host needs attention, or else its size and load. */
-function reason(host: LiveHost, faults: HostFaults | undefined, nowMs: ReadonlySignal<number>): VNode {
-  if (host.state !== "fresh")
-    return <span class="why">{host.last_seen_ms && ago(nowMs.value - host.last_seen_ms)}</span>;
-
-  if (faults) {
-    const { titles, tone } = faults;
-    return (
-      <span class="why" title={titles.join(", ")} data-severity={tone}>
-        {titles.length > 1 ? `${titles[0]} +${titles.length - 1}` : titles[0]}
-      </span>
-    );
-  }
-
-  const worst = saturation(host);
-  const level = severity(worst.share);
-  const load = host.cores ? `${counted(host.cores, "core")}, load ${format(host.load1, "number")}` : "";
-  const warning = WARNINGS[worst.what] ?? `high ${worst.what}`;
-  return (
-    <span class="why" data-severity={level}>
-      {level === "calm" ? load : warning}
-    </span>
   );
 }

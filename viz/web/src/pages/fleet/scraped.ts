@@ -71,7 +71,7 @@ async function loadRows(hosts: ListedMachine[], signal: AbortSignal): Promise<Li
 }
 
 /** Each has one value for a host and job. */
-function figureQueries(hosts: string) {
+export function figureQueries(hosts: string) {
   const gauge = (name: string, ...more: string[]) => `node_${name}{${[hosts, ...more].join()}}`;
   const rate = (name: string, ...more: string[]) => `irate(${gauge(name, ...more)}[${RATE_MS}ms])`;
   const by = (aggregation: string, query: string) => `${aggregation} by (instance, job) (${query})`;

@@ -30,6 +30,8 @@ export interface Inventory {
   isComplete: boolean;
   /** The hardware faults, by the name of their host. */
   faults: ReadonlyMap<string, HostFaults>;
+  /** The names of the hosts that may be off. */
+  notAlwaysOn: ReadonlySet<string>;
 }
 
 const TREND_POINTS = 60;

@@ -80,6 +80,7 @@ function SizedTable(props: FleetTableProps & { rowPx: number }): VNode {
         entry={row}
         info={inventory.hosts?.get(id)}
         faults={faults}
+        mayBeOff={inventory.notAlwaysOn.has(instance)}
         {...{ index, columns, selected, nowMs }}
       />
     );

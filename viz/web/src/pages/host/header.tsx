@@ -13,8 +13,11 @@ import { StateBadge } from "../../ui/host-state";
 import { Tabs } from "../../ui/tabs";
 import { joinFacts } from "../../ui/text";
 import { AlwaysOnButton } from "./always-on";
+import { EditButton } from "./edit";
 import { loadFacts } from "./facts";
+import { MachineLink } from "./machine-link";
 import { canOfferHostChanges, RetireButton } from "./retire";
+import { SilenceButton } from "./silence";
 
 export type HostTab = "metrics" | "logs";
 
@@ -60,6 +63,8 @@ export function HostHeader({ id, info, tab, selection }: HostHeaderProps): VNode
         </div>
         {info && (
           <Actions>
+            <SilenceButton instance={info.instance} />
+            {!isScraped(info) && canOfferHostChanges() && <EditButton machine={info} />}
             <AlwaysOnButton instance={info.instance} />
             {!isScraped(info) && canOfferHostChanges() && <RetireButton machine={info} />}
           </Actions>
@@ -100,6 +105,8 @@ function Facts({ info }: { info: ListedMachine }): VNode {
     MAC: abridged(data?.macAddresses ?? []),
     Agent: joinFacts(version, interval_ms && `every ${interval_ms / 1000} s`),
     Scraped: isScraped(info) && `job ${info.job}, no agent`,
+    Note: info.note,
+    Link: info.link && <MachineLink url={info.link} />,
   };
   return (
     <dl class="host-facts">

@@ -146,7 +146,7 @@ function Metrics({ id, info, query, isHidden }: MetricsProps): VNode {
         {week && <p class="note last-week-note">{describeLastWeek(lastWeek)}</p>}
         <BurstPanel instance={info?.instance} atMs={burstMs} closeLink={burstLink(null)} />
         <div class="groups" ref={charts}>
-          <HostSummary instance={info?.instance ?? ""} {...{ feed, peaks, usage }} alerts={alerts.data} />
+          <HostSummary {...{ info, feed, peaks, usage }} alerts={alerts.data} />
           <HostSections {...{ info, usage, feed, peaks, selection }} lastWeek={lastWeek.charts} {...chartProps} />
         </div>
         {info && <BurstList instance={info.instance} linkTo={burstLink} />}

@@ -1,21 +1,21 @@
 // The button that retires a machine, or returns it to service.
 //
-// Without sign-in, the broker accepts no such changes over HTTP. The dialog then shows the `strobe` command instead.
+// Without sign-in or a local link, the broker accepts no such changes over HTTP. The dialog then shows the `strobe` command instead.
 
 import type { VNode } from "preact";
 import { account } from "../../api/account";
 import { postForText } from "../../api/client";
 import type { ListedMachine } from "../../api/generated";
 import { Button, type ButtonProps } from "../../ui/button";
-import { Copyable, shellCommand } from "../../ui/copyable";
 import { FormDialog, InfoDialog, openDialog } from "../../ui/dialog";
 import { confirmChange } from "../../ui/toast";
+import { HostCommand } from "./command";
 
 const RETIRING =
   "A retired machine is not checked and does not count as lost. Its data is kept. Stop its agent first, if it has one: the machine returns to service when the agent sends data.";
 const RETURNING = "The machine is checked again. If it has an agent that sends no data, it counts as lost.";
 
-/** Whether to show the buttons that add and retire hosts. */
+/** Whether to show the buttons that add, edit and retire hosts. */
 export function canOfferHostChanges(): boolean {
   const { may, sign_in } = account();
   return may.hosts || !sign_in.required;
@@ -41,8 +41,7 @@ function RetireDialog({ machine: { id, instance, state } }: { machine: ListedMac
     return (
       <InfoDialog title={title}>
         {explanation}
-        <p>Run this on the broker's machine. With sign-in, operators can do it here.</p>
-        <Copyable text={shellCommand("strobe", "hosts", "retire", host, ...(isRetired ? ["--undo"] : []))} />
+        <HostCommand words={["hosts", "retire", host, ...(isRetired ? ["--undo"] : [])]} />
       </InfoDialog>
     );
   }

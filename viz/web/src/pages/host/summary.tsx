@@ -3,6 +3,7 @@
 
 import type { ComponentChildren, VNode } from "preact";
 import { toneOf } from "../../api/alert-summary";
+import type { ListedMachine } from "../../api/generated";
 import { alertsLink } from "../../app/links";
 import { setQuery } from "../../app/router";
 import { duration, format, percent, whole } from "../../ui/format";
@@ -13,14 +14,15 @@ import type { HostAlertData } from "./alerts";
 import type { HostFeed } from "./feed";
 import type { FilesystemUsage } from "./filesystem-usage";
 import { fillingSeverity } from "./filesystems";
+import { useMonthlyTraffic } from "./monthly-traffic";
 import type { HostPeaks } from "./peaks";
-import { showSection } from "./section-links";
+import { sectionId, showSection } from "./section-links";
 import { busiestDevice, cpuBusy, memoryUse, totalTraffic } from "./summary-figures";
 import { type TopConsumer, topConsumers } from "./top-consumers";
 import type { HostUsage } from "./use-usage";
 
 interface SummaryProps {
-  instance: string;
+  info: ListedMachine | undefined;
   feed: HostFeed;
   peaks: HostPeaks | undefined;
   usage: HostUsage;
@@ -32,13 +34,16 @@ interface TileProps {
   value: string;
   level?: Severity;
   detail: string | null | undefined;
+  /** A second line of detail. */
+  extra?: string | undefined;
   /** What is responsible. */
   children?: ComponentChildren;
 }
 
-export function HostSummary({ instance, feed, peaks, usage, alerts }: SummaryProps): VNode {
+export function HostSummary({ info, feed, peaks, usage, alerts }: SummaryProps): VNode {
+  const month = useMonthlyTraffic(info);
   const top = topConsumers(usage);
-  const unknown = usage.process.data === null && !top.cpu ? "No processes reported" : null;
+  const unknown = usage.process.data === null && !top.cpu ? <NoProcesses /> : null;
   const topDevice = (chartId: string): TopConsumer | undefined => {
     const device = busiestDevice(feed.dataOf(chartId).value);
     return device ? { title: device.name, amount: format(device.mean, "bytes/s") } : undefined;
@@ -49,6 +54,7 @@ export function HostSummary({ instance, feed, peaks, usage, alerts }: SummaryPro
   const memoryShare = memory && memory.used.last / memory.total;
   const memoryPeak = Math.max(memory?.used.max ?? 0, ...(peaks?.get("memory")?.get("Used")?.highs ?? []));
   const traffic = totalTraffic(feed.dataOf("network").value);
+  const hasDisks = Boolean(feed.dataOf("disk-throughput").value?.lines.length);
   const bytes = (value: number) => format(value, "bytes");
 
   return (
@@ -70,16 +76,17 @@ export function HostSummary({ instance, feed, peaks, usage, alerts }: SummaryPro
         {unknown ?? <Top consumer={top.memory} />}
       </Tile>
       <DiskTile filesystems={usage.filesystems.data?.filesystems ?? []}>
-        <Top consumer={top.disk ?? topDevice("disk-throughput")} />
+        <Top consumer={top.disk ?? topDevice("disk-throughput")} idleText={hasDisks && "No disk I/O"} />
       </DiskTile>
       <Tile
         name="Network"
         value={traffic ? `${format(traffic.received.last, "bytes/s")} in` : "–"}
         detail={traffic && `${format(traffic.sent.last, "bytes/s")} out`}
+        extra={month && `This month: ${bytes(month.receivedBytes)} in, ${bytes(month.sentBytes)} out`}
       >
-        <Top consumer={top.network ?? topDevice("network")} />
+        <Top consumer={top.network ?? topDevice("network")} idleText={traffic !== null && "No traffic"} />
       </Tile>
-      <AlertTile instance={instance} alerts={alerts} />
+      <AlertTile instance={info?.instance ?? ""} alerts={alerts} />
     </section>
   );
 }
@@ -108,7 +115,7 @@ function DiskTile({ filesystems, children }: { filesystems: FilesystemUsage[]; c
   );
 }
 
-function AlertTile({ instance, alerts }: Pick<SummaryProps, "instance" | "alerts">): VNode {
+function AlertTile({ instance, alerts }: { instance: string } & Pick<SummaryProps, "alerts">): VNode {
   const unattended = alerts?.alerts.filter(({ state }) => state === "firing") ?? [];
   const isAlarm = unattended.some((alert) => toneOf(alert.severity) === "alarm");
   return (
@@ -123,21 +130,37 @@ function AlertTile({ instance, alerts }: Pick<SummaryProps, "instance" | "alerts
   );
 }
 
-function Tile({ name, value, level = "calm", detail, children }: TileProps): VNode {
+function Tile({ name, value, level = "calm", detail, extra, children }: TileProps): VNode {
   return (
     <div class="host-tile" data-name={name}>
       <h2>{name}</h2>
       <p class="number" data-severity={level}>
         {value}
       </p>
-      <p class="detail">{detail}</p>
+      <p class="detail">
+        {detail}
+        {extra && <span class="extra">{extra}</span>}
+      </p>
       <p class="top-consumer">{children}</p>
     </div>
   );
 }
 
-function Top({ consumer }: { consumer: TopConsumer | undefined }): VNode | null {
-  if (!consumer) return null;
+/** The section on processes says how to get them. */
+function NoProcesses(): VNode {
+  return (
+    <>
+      No processes reported
+      <button type="button" class="text-link" onClick={() => showSection(sectionId("Processes"))}>
+        How to see them
+      </button>
+    </>
+  );
+}
+
+/** `idleText` stands in where it is known that nothing used the resource. */
+function Top({ consumer, idleText }: { consumer: TopConsumer | undefined; idleText?: string | false }): VNode | null {
+  if (!consumer) return idleText ? <>{idleText}</> : null;
 
   const { title, amount, row } = consumer;
   const open = ({ table, key }: NonNullable<TopConsumer["row"]>) => {

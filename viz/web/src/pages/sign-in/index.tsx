@@ -1,9 +1,10 @@
-// The pages that need no account: signing in, creating the first administrator, and trusting the certificate.
+// The pages that need no account: signing in, also with a local link, creating the first administrator, and trusting the certificate.
 
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import type { PageProps } from "../../app/router";
 import { Page } from "../../ui/page";
+import { LocalLink } from "./local-link";
 import { Setup } from "./setup";
 import { SignIn } from "./sign-in";
 import { TrustGuide, TrustLink } from "./trust";
@@ -15,6 +16,12 @@ export default function SignInPage({ params, query }: PageProps) {
         <Page title="Trust this server" class="entrance wide">
           <TrustGuide />
         </Page>
+      );
+    case "local-sign-in":
+      return (
+        <FormPage title="Sign in with a link">
+          <LocalLink token={query.get("token") ?? ""} />
+        </FormPage>
       );
     case "setup":
       return (

@@ -2,6 +2,7 @@
 
 import type { ComponentChildren } from "preact";
 import { account, changeSession } from "../../api/account";
+import { strobeCommand } from "../../api/command";
 import { Button } from "../../ui/button";
 import { type Binding, TextField } from "../../ui/field";
 import { Form, FormError, useSubmission } from "../../ui/form";
@@ -44,7 +45,7 @@ export function SessionForm({ send, verb, isPrimary, name, children }: SessionFo
 export function NewLinkAdvice() {
   return (
     <>
-      For a new link, run <code>strobe user link</code> on the broker’s machine.
+      For a new link, run <code>{strobeCommand("user link")}</code> on the broker’s machine.
     </>
   );
 }

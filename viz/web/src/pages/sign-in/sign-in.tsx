@@ -3,6 +3,7 @@
 import { useState } from "preact/hooks";
 import { account } from "../../api/account";
 import { post, requestUrl } from "../../api/client";
+import { strobeCommand } from "../../api/command";
 import { parseHash } from "../../app/links";
 import { takeSignOutNote } from "../../app/sign-out-note";
 import { LinkButton } from "../../ui/button";
@@ -42,7 +43,7 @@ export function SignIn() {
       </SessionForm>
       <Hint>
         Forgot your password? An administrator can reset it here, or on the broker’s machine with{" "}
-        <code>strobe user password NAME</code>
+        <code>{strobeCommand("user password NAME")}</code>
       </Hint>
     </>
   );

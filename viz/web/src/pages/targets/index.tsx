@@ -13,6 +13,7 @@ import { Page } from "../../ui/page";
 import { POLLED_LIST, QueryView } from "../../ui/query-view";
 import { EmptyState, Hint, Notice } from "../../ui/status";
 import { sentence } from "../../ui/text";
+import { SettingsTabs } from "../settings/tabs";
 import { AddTargetButton } from "./add-target";
 import { JobCounts } from "./job-counts";
 import { STATE_NAMES } from "./states";
@@ -33,6 +34,7 @@ export default function TargetsPage(): VNode {
 
   return (
     <Page title="Targets" actions={<AddTargetButton />} class="column">
+      <SettingsTabs path="/targets" />
       {(!query.data || hasJobs(query.data)) && <Filters jobs={Object.keys(query.data?.pools ?? {})} />}
       <QueryView subject="the targets" query={query}>
         {(list) =>

@@ -1,0 +1,27 @@
+// The warning in the top bar while alerts reach no channel.
+
+import type { VNode } from "preact";
+import { account } from "../api/account";
+import { get } from "../api/client";
+import { useQuery } from "../api/query";
+import { visit } from "./router";
+
+const REFRESH_MS = 30_000;
+
+export function NotificationsOff(): VNode | null {
+  // An account that is limited by labels cannot list the channels. The connection banner reports a failure.
+  const { may, only } = account();
+  const isEnabled = visit.value !== null && may.read && only === null;
+  const { data } = useQuery((signal) => get("/api/strobe/v1/channels", {}, signal), [], {
+    everyMs: REFRESH_MS,
+    isEnabled,
+  });
+
+  const reason = data?.channels.length === 0 ? "Alerts reach no channel. Add one." : data?.why_not_sending;
+  if (!isEnabled || !reason) return null;
+  return (
+    <a id="notifications-off" class="tag" data-tone="warn" href="#/settings" title={reason}>
+      Notifications off
+    </a>
+  );
+}

@@ -1,0 +1,46 @@
+// Turns the fields of the dialog that edits a machine into the changes that `hosts/set` takes.
+
+import type { ListedMachine } from "../../api/generated";
+
+export type MachineFields = Record<"tags" | "note" | "link" | "group" | "address", string>;
+
+/** Null leaves a value as it is, and the empty text clears it. */
+export interface MachineChanges extends Record<"note" | "link" | "group" | "address", string | null> {
+  add_tag: string[];
+  remove_tag: string[];
+}
+
+export function fieldsOf({ tags = [], note = "", link = "", group = "", address = "" }: ListedMachine): MachineFields {
+  return { tags: tags.join(", "), note, link, group, address };
+}
+
+export function changesOf(machine: ListedMachine, typed: MachineFields): MachineChanges {
+  const before = fieldsOf(machine);
+  const changed = (name: keyof MachineFields, value = typed[name].trim()) => (value === before[name] ? null : value);
+  const oldTags = machine.tags ?? [];
+  const newTags = parseTags(typed.tags);
+  return {
+    add_tag: newTags.filter((tag) => !oldTags.includes(tag)),
+    remove_tag: oldTags.filter((tag) => !newTags.includes(tag)),
+    note: changed("note"),
+    link: changed("link", withScheme(typed.link.trim())),
+    group: changed("group"),
+    address: changed("address"),
+  };
+}
+
+/** The flags of `strobe hosts set`. With `=`, a value may be empty or begin with a dash. */
+export function changeFlags(changes: MachineChanges): string[] {
+  return Object.entries(changes).flatMap(([name, values]) =>
+    [values ?? []].flat().map((value) => `--${name.replace("_", "-")}=${value}`),
+  );
+}
+
+function parseTags(text: string): string[] {
+  return [...new Set(text.split(",").map((tag) => tag.trim()))].filter(Boolean);
+}
+
+/** People type `wiki.example.org/db-1` and `nas:5000`. The broker refuses other schemes than http and https. */
+function withScheme(link: string): string {
+  return link === "" || /^[a-z][a-z+-]*:(?!\d)/i.test(link) ? link : `https://${link}`;
+}
