@@ -131,8 +131,30 @@ impl Broker {
     /// Names the dashboard that links in notifications lead to, unless `broker.alerts.external_url` is set.
     pub fn set_dashboard_url(&self, url: &str) {
         self.running.services.hosts.jobs.set_default_url(url);
+        *crate::system::threads::lock(&self.running.services.access.dashboard_url) =
+            Some(url.to_owned());
         // If the agreed state cannot be read now, the URL takes effect when it next is.
         drop(self.running.services.alerting.documents.set_default_url(url));
+    }
+
+    /// Names the file with the CA certificate that a job has to trust when it reports to the dashboard.
+    #[doc(hidden)]
+    pub fn set_dashboard_authority(&self, file: &std::path::Path) {
+        self.running.services.hosts.jobs.set_authority_file(file);
+    }
+
+    /// Returns what follows the dashboard's URL in a single-use link that makes a browser on loopback an administrator.
+    ///
+    /// # Errors
+    /// The system gives no random bytes.
+    #[doc(hidden)]
+    pub fn local_link(&self) -> std::io::Result<String> {
+        self.running
+            .services
+            .access
+            .auth
+            .issue_local_link()
+            .map_err(|why| std::io::Error::other(why.message))
     }
 
     /// Waits for SIGINT or SIGTERM. At each SIGHUP the rule files and `alertmanager.yml` are read again. All three

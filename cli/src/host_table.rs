@@ -100,7 +100,8 @@ fn row(host: &Value, now_s: u64) -> Vec<String> {
 
     vec![
         text("instance"),
-        text("state"),
+        // The API calls it `fresh`, and the dashboard "Up".
+        text("state").replace("fresh", "up"),
         checks(host),
         text("group"),
         tags.unwrap_or_default(),

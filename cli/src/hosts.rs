@@ -32,7 +32,7 @@ pub(crate) struct HostsArgs {
 
 #[derive(Debug, Subcommand)]
 enum HostsCommand {
-    /// Add or update a machine, replacing its previous details.
+    /// Add a machine, or replace all its details; `set` changes single ones.
     Add {
         #[command(flatten)]
         to: LocalBroker,
@@ -52,6 +52,8 @@ enum HostsCommand {
         #[arg(long = "check", value_delimiter = ',')]
         checks: Vec<String>,
     },
+    /// Change some details of a machine, and keep all others; an empty value removes one.
+    Set(DetailArgs),
     /// Remove a machine, or a host whose agent is permanently gone; its samples are kept for the normal retention
     /// period.
     Remove {
@@ -112,6 +114,33 @@ enum HostsCommand {
     },
 }
 
+#[derive(Debug, clap::Args)]
+#[command(group = clap::ArgGroup::new("details").required(true).multiple(true))]
+struct DetailArgs {
+    #[command(flatten)]
+    to: LocalBroker,
+    /// Machine name, or the ID of a host with an agent.
+    host: String,
+    /// Network address.
+    #[arg(long, group = "details")]
+    address: Option<String>,
+    /// The machine's group.
+    #[arg(long, group = "details")]
+    group: Option<String>,
+    /// A tag to add.
+    #[arg(long = "tag", value_name = "TAG", value_delimiter = ',', group = "details")]
+    tags: Vec<String>,
+    /// A tag to remove.
+    #[arg(long = "untag", value_name = "TAG", value_delimiter = ',', group = "details")]
+    removed_tags: Vec<String>,
+    /// A note for the host's page.
+    #[arg(long, value_name = "TEXT", group = "details")]
+    note: Option<String>,
+    /// A link for the host's page.
+    #[arg(long, value_name = "URL", group = "details")]
+    link: Option<String>,
+}
+
 /// Runs the command. Returns the text to print.
 pub(crate) fn run(hosts: &HostsArgs) -> Result<String, String> {
     let post = |to: &LocalBroker, what: &str, form: &[(&str, &str)]| {
@@ -129,6 +158,21 @@ pub(crate) fn run(hosts: &HostsArgs) -> Result<String, String> {
             form.extend(tags.iter().map(|tag| ("tag", tag.as_str())));
             form.extend(checks.iter().map(|check| ("check", check.as_str())));
             post(to, "add", &form)
+        }
+        Some(HostsCommand::Set(args)) => {
+            let mut form = vec![("host", args.host.as_str())];
+            let texts = [
+                ("address", &args.address),
+                ("group", &args.group),
+                ("note", &args.note),
+                ("link", &args.link),
+            ];
+            form.extend(
+                texts.into_iter().filter_map(|(name, text)| Some((name, text.as_deref()?))),
+            );
+            form.extend(args.tags.iter().map(|tag| ("add_tag", tag.as_str())));
+            form.extend(args.removed_tags.iter().map(|tag| ("remove_tag", tag.as_str())));
+            post(&args.to, "set", &form)
         }
         Some(HostsCommand::Remove { to, host }) => post(to, "remove", &[("host", host)]),
         Some(HostsCommand::Retire { to, host, undo: false }) => {

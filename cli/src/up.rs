@@ -5,6 +5,7 @@ use crate::output;
 use crate::settings::LoadedSettings;
 use clap::builder::BoolishValueParser;
 use nix::sys::signal::{SigSet, Signal};
+use std::io::IsTerminal;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -234,7 +235,17 @@ fn serve(args: &UpArgs, loaded: &LoadedSettings, broker: &Broker) -> Result<(), 
         None => format!("Strobe is ready: QUIC on {}", broker.quic_addr()),
     });
     if let Some(viz) = &viz {
-        viz.first_steps(&loaded.access()?).iter().for_each(|line| output::print(line));
+        let access = loaded.access()?;
+        viz.first_steps(&access).iter().for_each(|line| output::print(line));
+
+        // Others may read a log, so the link goes only to a terminal.
+        if viz.is_open_on_loopback(&access) && std::io::stdout().is_terminal() {
+            let link = broker.local_link().map_err(|why| format!("cannot make a link: {why}"))?;
+            output::print(&format!(
+                "To add hosts, checks and channels, open this link within 10 minutes: {}{link}",
+                viz.url()
+            ));
+        }
     }
 
     // This thread blocks on the signals, so another one has to look after the agent.
@@ -361,6 +372,9 @@ fn start_viz(loaded: &LoadedSettings, broker: &Broker) -> Result<VizServer, Stri
 
     // The bound address, not the configured one, whose port may be 0.
     broker.set_dashboard_url(viz.url());
+    if viz.has_fleet_certificate() {
+        broker.set_dashboard_authority(&broker.config().dir.join("authority.crt"));
+    }
     Ok(viz)
 }
 

@@ -191,7 +191,9 @@ pub(crate) fn plain_http_response(head: &RequestHead, origin: &RequestOrigin) ->
     let why = "This port uses HTTPS: change http:// to https:// in the URL.\n";
 
     // A program with a key is not redirected: it would work, and send its key in the clear for ever.
+    // Nor is a job's report: curl follows no redirect, and would exit with 0.
     if let RequestHead::Request { request, .. } = head
+        && !request.target.starts_with(JOB_REPORT_PATH)
         && matches!(request.method, HttpMethod::Get | HttpMethod::Head)
         && origin.authorization.is_empty()
         && !origin.host.is_empty()
@@ -312,6 +314,7 @@ fn accepts_gzip(accepted: &str) -> bool {
     })
 }
 
+pub(crate) const JOB_REPORT_PATH: &str = "/api/strobe/v1/ping/";
 const NO_POST: &str = "This path takes no POST. Send remote-write to /api/v1/write, Loki's push to /loki/api/v1/push, \
     OTLP to /v1/metrics and /v1/logs, and Influx lines to /write.\n";
 /// The headers that the broker may add to a response.

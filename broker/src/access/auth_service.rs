@@ -10,6 +10,7 @@ use super::counts::{AuthCounts, AuthEvent};
 use super::directory::{AccountDirectory, AccountKind, StoredAccounts};
 use super::identify::AuthState;
 use super::jwt::TokenSigner;
+use super::local_links::LocalLinks;
 use super::password::PasswordHasher;
 use super::session::SessionBook;
 use super::settings::{ADDRESS_RATE_KEY, AuthSettings, KEY_RATE_KEY, USER_RATE_KEY};
@@ -70,6 +71,7 @@ impl AuthService {
             directory: Arc::default(),
             sessions: SessionBook::default(),
             session_signer: TokenSigner::new(&plane.authority().derive(SESSION), SESSION),
+            local_links: LocalLinks::default(),
             proxy_role: settings.proxy_role,
         };
         Self {
@@ -169,6 +171,8 @@ impl AuthService {
             Some(_) if requester.is_key() => {
                 (&self.account_rates, self.settings.key_rate, KEY_RATE_KEY)
             }
+            // A link must not slow down a browser that has no limit without it.
+            Some(_) if requester.is_link() => return Ok(()),
             Some(_) => (&self.account_rates, self.settings.user_rate, USER_RATE_KEY),
             None if requester.is_stranger() => {
                 (&self.address_rates, self.settings.address_rate, ADDRESS_RATE_KEY)
@@ -270,6 +274,30 @@ impl AuthService {
                  broker's machine for a new one",
             )),
         }
+    }
+
+    /// Returns what follows a dashboard's URL in a new [local link](super::local_links).
+    pub(crate) fn issue_local_link(&self) -> Result<String, ServiceError> {
+        let token = self.state_mut().local_links.issue(random_bytes()?, wall_ms());
+
+        // A fragment is sent to no server, so the token gets into no log.
+        Ok(format!("/#/local-sign-in?token={token}"))
+    }
+
+    /// Uses a local link up, and returns its credential.
+    pub(super) fn redeem_local_link(&self, token: &str) -> Result<String, ServiceError> {
+        let credential = self.state_mut().local_links.redeem(token, random_bytes()?, wall_ms());
+        credential.ok_or_else(|| {
+            ServiceError::forbidden(
+                "this link is already used, is older than 10 minutes, or is from before a restart",
+            )
+        })
+    }
+
+    /// Ends the credential that a local link has given to this client.
+    pub(super) fn end_local_credential(&self, origin: &RequestOrigin) {
+        self.state_mut().local_links.end(origin);
+        self.generation.fetch_add(1, Ordering::Release);
     }
 
     /// Ends a session at this broker.

@@ -1,11 +1,12 @@
 //! Finds the account behind the credentials of a request.
 //!
-//! A key decides alone, and next a trusted proxy's user. Otherwise a valid session counts, or else a client
+//! A key decides alone, next a local link's credential, and next a trusted proxy's user. Otherwise a valid session counts, or else a client
 //! certificate.
 
 use super::credentials::{CookieName, cookie_values, presented_key};
 use super::directory::{AccountDirectory, AccountKind};
 use super::jwt::{JwtError, TokenSigner};
+use super::local_links::LocalLinks;
 use super::session::SessionBook;
 use crate::http::account::{AccountGrant, AccountRecord, AccountRole, check_name};
 use crate::http::proof::{AccountProof, CredentialError, ProvenAccount, SessionClaims};
@@ -19,6 +20,7 @@ pub(crate) struct AuthState {
     pub(crate) directory: Arc<AccountDirectory>,
     pub(crate) sessions: SessionBook,
     pub(crate) session_signer: TokenSigner,
+    pub(super) local_links: LocalLinks,
     /// The role of a proxy's user who has no account.
     pub(crate) proxy_role: Option<AccountRole>,
 }
@@ -31,6 +33,9 @@ impl AuthState {
     ) -> Result<ProvenAccount, CredentialError> {
         if let Some(secret) = presented_key(&origin.authorization) {
             return self.by_key(&secret, now_ms);
+        }
+        if let Some(account) = self.local_links.identify(origin, now_ms) {
+            return Ok(account);
         }
 
         // The next person at a browser must not inherit the rights of a cookie that was left there.
@@ -121,6 +126,7 @@ impl AccountProof {
             Self::Session(_) => "session",
             Self::Certificate => "certificate",
             Self::Proxy => "proxy",
+            Self::Link => "link",
             Self::Forwarded => "broker",
         }
     }

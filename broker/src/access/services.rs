@@ -6,6 +6,7 @@ use super::audit_service::AuditService;
 use super::auth_service::AuthService;
 use super::oidc::service::SignOnService;
 use super::oidc::settings::OidcSettings;
+use super::operator_command::OperatorCommand;
 use super::session_report_service::SessionReportService;
 use super::settings::AuthSettings;
 use super::sign_in_service::SignInService;
@@ -24,6 +25,9 @@ pub(crate) struct AccessServices {
     pub(crate) sign_in: SignInService,
     pub(crate) sign_on: Option<SignOnService>,
     pub(crate) audit: Arc<AuditService>,
+    pub(crate) command: OperatorCommand,
+    /// That of the dashboard in this process, if there is one.
+    pub(crate) dashboard_url: Mutex<Option<String>>,
 }
 
 impl AccessServices {
@@ -70,6 +74,8 @@ impl AccessServices {
             settings: settings.clone(),
         });
 
-        Self { auth, accounts, session_reports, sign_in, sign_on, audit }
+        let command = OperatorCommand::find(&config.dir);
+        let dashboard_url = Mutex::default();
+        Self { auth, accounts, session_reports, sign_in, sign_on, audit, command, dashboard_url }
     }
 }

@@ -14,7 +14,7 @@ use strobe_wire::message::RequestOrigin;
 const RIGHTS: &[[&str; 2]] = &[
     [
         "stranger open viewer writer operator administrator",
-        "/-/healthy /-/ready whoami sign-in sign-out setup alerts/link hosts/register
+        "/-/healthy /-/ready whoami sign-in sign-out setup local-sign-in alerts/link hosts/register
          sso/start sso/callback ping/{secret} http2-attempt",
     ],
     [
@@ -73,13 +73,13 @@ const RIGHTS: &[[&str; 2]] = &[
         "dashboards/save dashboards/import dashboards/restore dashboards/delete",
     ],
     ["viewer writer operator administrator", "password sessions sessions/end"],
-    ["operator administrator", "hosts/add hosts/remove hosts/retire hosts/find revoke ask"],
+    ["operator administrator", "hosts/add hosts/set hosts/remove hosts/retire hosts/find revoke ask"],
     ["operator administrator", "checks/add checks/remove checks/pause checks/resume checks/new-url"],
     [
         "administrator",
         "users users/add users/set users/remove keys keys/create keys/revoke tokens tokens/revoke
          tokens/reusable tokens/reusable/create
-         users/certificate audit audit/entries channels/add channels/export channels/remove",
+         users/certificate audit audit/entries channels/add channels/added channels/export channels/remove",
     ],
 ];
 
@@ -133,6 +133,8 @@ fn every_route_admits_only_its_roles() {
         walk(broker, role, false, || key.clone());
         walk(broker, role, false, || RequestOrigin { asks_sign_in: false, ..key.clone() });
     }
+
+    walk(broker, "administrator", false, || broker.redeem(&broker.local_link()));
 
     let limited = broker.create_key("name=shop&role=operator&only=team=\"shop\"");
     walk(broker, "operator", true, || limited.clone());

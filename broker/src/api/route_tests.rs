@@ -65,6 +65,7 @@ const OPEN_POSTS: &[&str] = &[
     "alerts/link",
     "history",
     "hosts/register",
+    "local-sign-in",
     "logs/context",
     "logs/lines",
     "logs/patterns",

@@ -98,7 +98,7 @@ impl Services {
         let logs = LogServices::new(parts);
         let changes =
             ChangeServices { queries: metrics.queries.clone(), log_queries: logs.queries.clone() };
-        let hosts = HostServices::new(parts, &metrics, checks);
+        let hosts = HostServices::new(parts, &metrics, &logs, checks);
         let dashboards = Arc::new(DashboardService::new(parts, &access));
         let scraping = Arc::new(ScrapeService::new(parts, &metrics));
         let forwarding = Arc::new(ForwardingService::new(parts, &metrics, &scraping, aggregator));

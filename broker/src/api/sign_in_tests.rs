@@ -1,7 +1,7 @@
 //! Tries what sessions, keys, certificates and the first link must not allow.
 
 use super::route_tests::TestBroker;
-use super::test_accounts::{PASSWORD, stranger, with_cookies};
+use super::test_accounts::{PASSWORD, local_browser, stranger, with_cookies};
 use crate::access::counts::AuthEvent;
 use crate::http::account::{AccountRole, ExternalIdentity};
 use crate::http::proof::{CredentialError, SessionClaims};
@@ -264,4 +264,36 @@ fn a_proxys_word_decides_alone() {
     let identity = ExternalIdentity { subject, name, role: AccountRole::Viewer, only: None };
     broker.0.services.access.accounts.adopt(&identity).unwrap();
     assert_eq!(role("external"), "anonymous");
+}
+
+#[test]
+fn a_local_link_makes_one_browser_on_loopback_an_administrator() {
+    let broker =
+        TestBroker::start_with("local-link", &["--set", "broker.alerts.http_changes=false"]);
+    let role = |origin: &RequestOrigin| broker.get(origin, "whoami")["role"].clone();
+    let elsewhere = |origin: RequestOrigin| {
+        [
+            RequestOrigin { address: "192.0.2.1:1".into(), ..origin.clone() },
+            RequestOrigin { asks_sign_in: true, ..origin },
+        ]
+    };
+
+    let link = broker.local_link();
+    for origin in elsewhere(local_browser()) {
+        assert_eq!(broker.status(&origin, &link), 403);
+        assert_eq!(broker.get(&origin, "whoami")["command"], serde_json::Value::Null);
+    }
+    let browser = broker.redeem(&link);
+    assert_eq!(broker.status(&local_browser(), &link), 403, "it is single-use");
+
+    assert_eq!(role(&browser), "administrator");
+    assert_eq!(role(&local_browser()), "anonymous");
+    assert_eq!(broker.status(&local_browser(), READ), 200);
+    assert!(elsewhere(browser.clone()).iter().all(|origin| role(origin) == "anonymous"));
+    assert_eq!(broker.status(&browser, "POST local-sign-in/link"), 404);
+    assert_eq!(broker.status(&browser, "POST channels/add"), 403, "changes over HTTP are off");
+
+    assert_eq!(broker.status(&browser, "POST sign-out"), 200);
+    assert_eq!(role(&browser), "anonymous");
+    assert_eq!(broker.status(&browser, READ), 200);
 }

@@ -39,6 +39,18 @@ impl TestBroker {
         with_key(self.change(&format!("keys/create?{params}"))["secret"].as_str().unwrap())
     }
 
+    /// Returns the request that redeems a new local link.
+    pub(super) fn local_link(&self) -> String {
+        let link = self.change("local-sign-in/link");
+        format!("POST {}", link["path"].as_str().unwrap().trim_start_matches("/#/"))
+    }
+
+    pub(super) fn redeem(&self, link: &str) -> RequestOrigin {
+        let answer = success(&self.http(&local_browser(), link).response);
+        let authorization = format!("Bearer {}", answer["credential"].as_str().unwrap());
+        RequestOrigin { authorization, ..local_browser() }
+    }
+
     pub(crate) fn sign_in(&self, name: &str) -> RequestOrigin {
         let request = format!("POST sign-in?name={name}&password={PASSWORD}");
         with_cookies(&self.http(&stranger(), &request))
@@ -47,6 +59,10 @@ impl TestBroker {
 
 pub(super) fn stranger() -> RequestOrigin {
     RequestOrigin { asks_sign_in: true, address: "127.0.0.1:1".into(), ..RequestOrigin::default() }
+}
+
+pub(super) fn local_browser() -> RequestOrigin {
+    RequestOrigin { asks_sign_in: false, ..stranger() }
 }
 
 pub(super) fn with_key(secret: &str) -> RequestOrigin {

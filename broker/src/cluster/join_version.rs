@@ -5,7 +5,7 @@
 //! and `FeatureGate` still stops the commands that such a broker could not apply.
 
 use strobe_cluster::AgreedState;
-use strobe_cluster::kinds::{documents, job_runs};
+use strobe_cluster::kinds::{documents, host_notes, job_runs};
 
 /// What the id of a disk tells of its broker.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -31,6 +31,7 @@ pub(crate) fn obstacle_to_joining(state: &AgreedState, disk: u64) -> Option<Stri
         (job_runs::FEATURE, JoiningVersion::V012),
         (documents::ALERT_FORMS, JoiningVersion::V012),
         (documents::RULE_EPISODES, JoiningVersion::Current),
+        (host_notes::FEATURE, JoiningVersion::Current),
     ];
     let (feature, _) = first_versions
         .into_iter()

@@ -152,6 +152,12 @@ impl MachineService {
         Ok(checks)
     }
 
+    /// Returns the labels of a check's host, and its own.
+    pub(super) fn labels_of_check(&self, key: &CheckKey) -> Result<CheckLabels, ServiceError> {
+        let mut checks = self.visible_checks(&LabelScope::default())?;
+        Ok(checks.remove(key).map(|check| check.labels).unwrap_or_default())
+    }
+
     /// Only the leader runs checks, but any broker can query the series that they write.
     fn latest_results(
         &self,

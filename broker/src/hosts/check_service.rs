@@ -3,6 +3,8 @@
 use super::checks::{CheckOutcome, LookoutCounts};
 use super::probes::{ProbeJob, ProbeResult};
 use crate::system::threads::lock;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::mpsc::Sender;
 use std::sync::{Arc, Mutex};
 use strobe_discovery::FoundMachine;
@@ -12,6 +14,8 @@ use strobe_discovery::FoundMachine;
 pub(crate) struct CheckService {
     messages: Sender<CheckMessage>,
     counts: Mutex<LookoutCounts>,
+    /// Where the agents of checked machines without an address have last connected from, by name.
+    pub(super) agent_addresses: Mutex<BTreeMap<String, IpAddr>>,
 }
 
 /// A message to the check loop.
@@ -35,12 +39,19 @@ pub(crate) enum CheckMessage {
 
 impl CheckService {
     pub(crate) fn new(messages: Sender<CheckMessage>) -> Self {
-        Self { messages, counts: Mutex::default() }
+        Self { messages, counts: Mutex::default(), agent_addresses: Mutex::default() }
     }
 
     /// Sends a message. Returns whether the loop is still there to receive it.
     pub(crate) fn send(&self, message: CheckMessage) -> bool {
         self.messages.send(message).is_ok()
+    }
+
+    /// Returns the address of a machine's agent, if DNS does not know the machine's name. Blocks on the resolver.
+    pub(crate) fn address_in_place_of(&self, name: &str) -> Option<IpAddr> {
+        // DNS comes first: an agent behind NAT has the address of its router.
+        let address = lock(&self.agent_addresses).get(name).copied()?;
+        strobe_wire::lookup::addresses(&format!("{name}:0")).is_err().then_some(address)
     }
 
     pub(crate) fn counts(&self) -> LookoutCounts {

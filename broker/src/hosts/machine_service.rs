@@ -19,6 +19,7 @@ use crate::system::threads::lock;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
+use strobe_cluster::kinds::host_notes::{self, HostNote};
 use strobe_cluster::kinds::job_runs::{self, JobChange, JobRecord};
 use strobe_cluster::kinds::targets::{
     self, CHECK, OPERATOR, SITE_CHECKS, TargetChange, TargetRecord,
@@ -59,6 +60,8 @@ pub(crate) struct MachineListing {
     pub(crate) events: BTreeMap<HostId, Vec<HostEvent>>,
     pub(crate) addresses: BTreeMap<HostId, IpAddr>,
     pub(crate) targets: Vec<TargetRecord>,
+    /// By the machine's name.
+    pub(crate) notes: BTreeMap<String, HostNote>,
     /// Hosts that have a certificate and never said hello.
     pub(crate) enrolled: Vec<HostId>,
     /// The checks of each machine, by its name.
@@ -78,9 +81,10 @@ impl MachineService {
     /// Gathers what agents, the agreed state and the checks say about every machine.
     pub(crate) fn list(&self, caller: &CallerHandle) -> MachineListing {
         // The dashboard lives on this list, so it is answered even without a control plane.
-        let targets = self.plane.read(targets::targets).unwrap_or_else(|why| {
+        let agreed = self.plane.read(|state| (targets::targets(state), host_notes::all(state)));
+        let (targets, notes) = agreed.unwrap_or_else(|why| {
             log::warn!("the host list includes only hosts with an agent: {why}");
-            Vec::new()
+            (Vec::new(), Vec::new())
         });
         let hosts = self.hosts.fleet();
         let running = self.running_versions.of_fleet(&hosts);
@@ -100,6 +104,7 @@ impl MachineService {
             events: running.events,
             addresses: running.addresses,
             targets,
+            notes: notes.into_iter().map(|note| (note.name.clone(), note)).collect(),
             enrolled,
             checks,
             strikes_max,
@@ -149,7 +154,16 @@ impl MachineService {
                 ..described.clone()
             };
             remark = match author {
-                MachineAuthor::Operator => keep_unrelated_checks(&mut target, &before),
+                MachineAuthor::Operator => {
+                    let remarks = [
+                        keep_unrelated_checks(&mut target, &before),
+                        dropped_details(&target, &before),
+                    ];
+                    remarks
+                        .into_iter()
+                        .flatten()
+                        .reduce(|first, second| format!("{first} {second}"))
+                }
                 MachineAuthor::Itself => keep_all_checks(&mut target, before),
             };
             Ok(Some(target))
@@ -365,6 +379,27 @@ fn keep_unrelated_checks(target: &mut TargetRecord, before: &TargetRecord) -> Op
         .then(|| format!("These checks were not given, and are removed: {}.", dropped.join(", ")))
 }
 
+/// Returns a sentence that names what a new description lacks of the old one, but for checks.
+fn dropped_details(target: &TargetRecord, before: &TargetRecord) -> Option<String> {
+    let mut dropped = Vec::new();
+    for (what, old, new) in
+        [("address", &before.address, &target.address), ("group", &before.group, &target.group)]
+    {
+        if new.is_empty() && !old.is_empty() {
+            dropped.push(format!("{what} {old}"));
+        }
+    }
+    let tags = before.tags.iter().filter(|tag| !target.tags.contains(tag));
+    dropped.extend(tags.map(|tag| format!("tag {tag}")));
+
+    (!dropped.is_empty() && !before.is_removed()).then(|| {
+        format!(
+            "These details were not given, and are removed: {}. `strobe hosts set` changes only what it names.",
+            dropped.join(", ")
+        )
+    })
+}
+
 /// A machine that registers itself may neither remove an operator's checks nor aim them at another address. Returns a
 /// sentence if its address therefore stays.
 fn keep_all_checks(target: &mut TargetRecord, before: TargetRecord) -> Option<String> {
@@ -402,12 +437,12 @@ fn url_checks_of(machine: &TargetRecord) -> Option<TargetRecord> {
 }
 
 /// Makes the record of a machine of which nothing is known but that an agent runs there.
-fn target_of_agent(name: &str) -> TargetRecord {
+pub(super) fn target_of_agent(name: &str) -> TargetRecord {
     let (name, source) = (name.to_owned(), "agent".to_owned());
     TargetRecord { name, source, first_ms: wall_ms(), ..TargetRecord::default() }
 }
 
-fn unknown_machine(name: &str) -> ServiceError {
+pub(super) fn unknown_machine(name: &str) -> ServiceError {
     ServiceError::not_found(format!("unknown machine {name:?}; see `strobe hosts`"))
 }
 

@@ -16,6 +16,7 @@ pub(crate) mod host_service;
 mod jobs;
 pub(crate) mod keys;
 pub(crate) mod liveness;
+mod machine_edit_service;
 pub(crate) mod machine_service;
 pub(crate) mod probes;
 pub(crate) mod question_service;

@@ -9,6 +9,8 @@ use super::question_service::HostQuestionService;
 use super::session_counts::SessionCounts;
 use super::token_service::TokenService;
 use super::version_service::RunningVersionService;
+use crate::logs::LogServices;
+use crate::logs::own_entries::OwnEntryWriter;
 use crate::metrics::MetricServices;
 use crate::metrics::query_service::QueryService;
 use crate::metrics::write_service::WriteService;
@@ -36,7 +38,12 @@ pub(crate) struct HostServices {
 
 impl HostServices {
     /// Builds the services. No thread is started.
-    pub(crate) fn new(parts: &BrokerParts, metrics: &MetricServices, checks: CheckService) -> Self {
+    pub(crate) fn new(
+        parts: &BrokerParts,
+        metrics: &MetricServices,
+        logs: &LogServices,
+        checks: CheckService,
+    ) -> Self {
         let BrokerParts { config, settings, store, registry, plane, peers, waker, .. } = parts;
         let queries = metrics.queries.clone();
         let writes = metrics.writes.clone();
@@ -57,7 +64,8 @@ impl HostServices {
             peers: peers.clone(),
         });
         let tokens = Arc::new(TokenService { registry: registry.clone(), plane: plane.clone() });
-        let jobs = Arc::new(JobService::new(parts, metrics.live_feed.clone()));
+        let jobs =
+            Arc::new(JobService::new(parts, metrics.live_feed.clone(), OwnEntryWriter::new(logs)));
         let machines = MachineService {
             jobs: jobs.clone(),
             config: config.clone(),

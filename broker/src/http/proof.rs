@@ -18,6 +18,8 @@ pub(crate) enum AccountProof {
     Session(SessionClaims),
     Certificate,
     Proxy,
+    /// A single-use link from the broker's machine. It stands for no user.
+    Link,
     /// Another broker has checked the credentials.
     Forwarded,
 }

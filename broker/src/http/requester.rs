@@ -178,7 +178,7 @@ impl Requester {
 
     /// Returns the account if it is a person's. A key may have the same name as a user.
     pub(crate) fn user(&self) -> Option<&AccountRecord> {
-        self.account().filter(|_| !self.is_key()).map(|account| &account.record)
+        self.account().filter(|_| !self.is_key() && !self.is_link()).map(|account| &account.record)
     }
 
     /// Names the kind of credential that was accepted.
@@ -195,6 +195,10 @@ impl Requester {
 
     pub(crate) fn is_key(&self) -> bool {
         matches!(self.account, Some(ProvenAccount { proof: AccountProof::Key, .. }))
+    }
+
+    pub(crate) fn is_link(&self) -> bool {
+        matches!(self.account, Some(ProvenAccount { proof: AccountProof::Link, .. }))
     }
 
     /// Whether the requester is not signed in at a listener that asks for it, or has sent a bad key to any.

@@ -12,6 +12,7 @@ pub(crate) mod ingest;
 pub(crate) mod keys;
 pub(crate) mod live_settings;
 pub(crate) mod mysql;
+pub(crate) mod own_entries;
 pub(crate) mod pipelines;
 mod query_peers;
 pub(crate) mod query_service;

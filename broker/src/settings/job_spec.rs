@@ -5,6 +5,7 @@ use croner::Cron;
 use croner::parser::{CronParser, FixedTimeRule, Seconds, Year};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use strobe_rules::duration::format_ms;
 use strobe_wire::settings::duration_within;
@@ -49,6 +50,24 @@ impl JobSpec {
         let is_valid = (1..=NAME_BYTES_MAX).contains(&name.len())
             && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
         is_valid.then(|| Self { name: name.to_owned(), ..Self::default() })
+    }
+
+    /// Returns the name for a job that a person calls `title`, such as `Nightly-backup` for "Nightly backup".
+    pub(crate) fn name_for(title: &str) -> String {
+        if Self::named(title).is_some() {
+            return title.to_owned();
+        }
+        let words =
+            title.split(|char: char| !char.is_ascii_alphanumeric() && !"-_.".contains(char));
+        let name = Vec::from_iter(words.filter(|word| !word.is_empty())).join("-");
+        if name == title.replace(' ', "-") && name.len() <= NAME_BYTES_MAX {
+            return name;
+        }
+
+        // Titles that differ only in what is left out must stay two jobs.
+        let hash = Sha256::digest(title);
+        let name = format!("{name:.80}-{:02x}{:02x}{:02x}", hash[0], hash[1], hash[2]);
+        name.trim_start_matches('-').to_owned()
     }
 
     pub(crate) fn grace_ms(&self) -> i64 {

@@ -51,6 +51,9 @@ pub(crate) enum UserCommand {
         to: LocalBroker,
         #[arg(help = "The dashboard's URL, such as https://strobe.example.com:7800")]
         dashboard: Option<String>,
+        /// Print a single-use link that makes a browser on this machine an administrator, without a user.
+        #[arg(long)]
+        browser: bool,
     },
 }
 
@@ -117,16 +120,29 @@ pub(crate) fn run(command: &UserCommand) -> Result<String, String> {
             user.post(BrokerRequest::to("users/remove"))?;
             Ok(format!("Removed {}. API keys are not affected; see `strobe key list`.", user.name))
         }
-        UserCommand::Link { to, dashboard } => {
-            let answer = parse_answer(&to.call("POST", "/api/strobe/v1/setup/link", "")?)?;
-            let link = format!("/#/setup?token={}", cell(&answer["token"]));
-
-            // A broker does not know by which name people reach a dashboard.
-            Ok(match dashboard {
-                Some(url) => format!("{}{link}", url.trim_end_matches('/')),
-                None => format!("Append this to the dashboard's URL and open it:\n{link}"),
-            })
+        UserCommand::Link { to, dashboard, browser: true } => {
+            let answer =
+                parse_answer(&to.call("POST", "/api/strobe/v1/local-sign-in/link", "")?)?;
+            Ok(link_text(
+                dashboard.as_deref().or(answer["dashboard"].as_str()),
+                &cell(&answer["path"]),
+            ))
         }
+        UserCommand::Link { to, dashboard, browser: false } => {
+            let answer = parse_answer(&to.call("POST", "/api/strobe/v1/setup/link", "")?)?;
+            Ok(link_text(
+                dashboard.as_deref(),
+                &format!("/#/setup?token={}", cell(&answer["token"])),
+            ))
+        }
+    }
+}
+
+/// A broker may not know by which name people reach a dashboard.
+fn link_text(dashboard: Option<&str>, path: &str) -> String {
+    match dashboard {
+        Some(url) => format!("{}{path}", url.trim_end_matches('/')),
+        None => format!("Append this to the dashboard's URL and open it:\n{path}"),
     }
 }
 

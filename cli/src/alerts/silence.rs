@@ -2,8 +2,8 @@
 
 use crate::ask::BrokerTarget;
 use crate::client::{
-    BrokerRequest, ListingArgs, alert_count, author, cell, items, partial_table, time_cell,
-    warn_of_host_label,
+    BrokerRequest, ListingArgs, alert_count, author, cell, has_operator, items, partial_table,
+    time_cell, warn_of_host_label,
 };
 use serde_json::Value;
 
@@ -50,7 +50,7 @@ struct SilenceListArgs {
 struct NewSilenceArgs {
     #[command(flatten)]
     to: BrokerTarget,
-    /// An alert name, labels, or both, such as HostLost 'instance=~"web.*"'. With --repeat, none means all alerts.
+    /// An alert's name, a host's name, labels, or several, such as HostLost 'instance=~"web.*"'. With --repeat, none means all alerts.
     #[arg(value_name = "MATCHER", required_unless_present = "repeat")]
     matchers: Vec<String>,
     /// Reason for the silence.
@@ -110,6 +110,8 @@ fn add(args: &NewSilenceArgs) -> Result<String, String> {
         .with("repeat", &args.repeat)
         .with("zone", zone)
         .with_matchers(&args.matchers)
+        .with("word", args.matchers.iter().filter(|word| !has_operator(word)))
+        .with("with_exporters", [true])
         .with("by", author(args.by.as_deref()))
         .with("comment", [&args.comment])
         .with("duration", args.repeat.is_none().then_some(&args.duration))
@@ -182,7 +184,10 @@ fn schedule_text(silence: &Value) -> String {
 }
 
 fn silence_row(silence: &Value) -> Vec<String> {
-    let matchers: Vec<String> = items(&silence["matchers"]).iter().map(cell).collect();
+    let mut matchers: Vec<String> = items(&silence["matchers"]).iter().map(cell).collect();
+    if silence["covers_exporters"] == true {
+        matchers.push("(and local exporters)".to_owned());
+    }
     let mut row = vec![cell(&silence["id"]), cell(&silence["state"]), matchers.join(" ")];
     row.extend([
         time_cell(&silence["starts_ms"]),

@@ -137,7 +137,7 @@ describe("a job", { concurrency: true }, () => {
       { every: "1d", grace: "31d" },
       { every: "1d", cron: "* * * * *" },
       { every: "1d", text: "Welcome" },
-      { every: "1d", check: "two words" },
+      { every: "1d", check: "job:two words grace=1s" },
       { every: "1d", host: "original", replaces: "job:original" },
       { cron: "* * * *" },
       { cron: "61 * * * *" },

@@ -3,6 +3,7 @@
 #![deny(clippy::indexing_slicing)]
 
 use super::log_targets;
+use crate::routes::JOB_REPORT_PATH;
 use std::net::IpAddr;
 use strobe_broker::api::{LOKI_TAIL_PATH, LogRequestKind, is_elasticsearch_path, is_sample_push};
 use strobe_wire::message::RequestOrigin;
@@ -88,9 +89,10 @@ pub(super) fn parse(
     let is_forwarded_https =
         origin.is_secure && peer.is_proxy() && headers.list("x-forwarded-proto").next().is_some();
     let tail = tail_handshake(&headers, method, &target)?;
-    // A job may send its log with a report. Nobody reads that, so it needs neither sign-in nor a limit.
-    let is_report = target.starts_with("/api/strobe/v1/ping/");
-    let unwanted_bytes = if is_report { content_length(&headers, usize::MAX)? } else { 0 };
+    // A job may send its log with a report. Only its end is kept, so it needs no limit.
+    let is_report = target.starts_with(JOB_REPORT_PATH);
+    let report_bytes = if is_report { content_length(&headers, usize::MAX)? } else { 0 };
+    let unwanted_bytes = report_bytes.saturating_sub(JOB_MESSAGE_BYTES_MAX);
     let head = if method == HttpMethod::Get && is_live(&target) {
         RequestHead::Upgrade { key: web_socket_key(&headers, "/live")? }
     } else {
@@ -99,7 +101,7 @@ pub(super) fn parse(
         let is_chunked = head.version == Some(1) && is_chunked_push(&headers, method, &target);
         let body_bytes = match is_chunked {
             true => limits.body_bytes_max,
-            false if is_report => 0,
+            false if is_report => report_bytes - unwanted_bytes,
             false => content_length(&headers, limits.body_bytes_max)?,
         };
         let expects_continue = expects_continue(&headers)?;
@@ -265,3 +267,5 @@ fn expects_continue(headers: &RequestHeaders<'_, '_>) -> Result<bool, HttpRefusa
         _ => refusal(417, "only Expect: 100-continue is supported"),
     }
 }
+
+const JOB_MESSAGE_BYTES_MAX: usize = 4096;

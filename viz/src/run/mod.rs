@@ -226,6 +226,20 @@ impl VizServer {
         lines
     }
 
+    /// Returns whether it listens on loopback, and needs no sign-in.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_open_on_loopback(&self, access: &AccessConfig) -> bool {
+        !access.asks_sign_in && self.addr.ip().is_loopback()
+    }
+
+    /// Returns whether its certificate is from the fleet's CA, which clients do not trust by themselves.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_fleet_certificate(&self) -> bool {
+        self.router.tls.current().is_some_and(|tls| tls.authority_fingerprint().is_some())
+    }
+
     /// The address that it listens on.
     #[must_use]
     pub fn addr(&self) -> SocketAddr {

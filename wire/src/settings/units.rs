@@ -1,6 +1,6 @@
 //! Parses and formats durations and sizes with units.
 
-/// Parses `500ms`, `1s`, `5m`, `2h`, `7d`, `2w`, `1y`, `1.5d` or a combination like `1h30m` into milliseconds.
+/// Parses `500ms`, `1s`, `5m`, `2h`, `7d`, `2w`, `1y`, `1.5d`, `1 day` or a combination like `1h30m` into milliseconds.
 ///
 /// # Errors
 /// A sentence that describes the expected form.
@@ -21,6 +21,11 @@ pub fn duration_ms(text: &str) -> Result<u64, String> {
         if unit == "M" {
             return Err("M could mean minutes or months: write m, or a number of days".to_owned());
         }
+        let is_word = |word: &str| {
+            [unit, unit.trim_end_matches('s')].iter().any(|form| form.eq_ignore_ascii_case(word))
+        };
+        let unit =
+            DURATION_WORDS.iter().find(|(word, _)| is_word(word)).map_or(unit, |(_, unit)| unit);
         let known = DURATION_UNITS.iter().find(|(name, _)| *name == unit).ok_or_else(wanted)?;
 
         let ms = multiply(number, known.1);
@@ -164,6 +169,18 @@ const DURATION_UNITS: [(&str, u64); 7] = [
     ("s", 1_000),
     ("ms", 1),
 ];
+/// Units as people spell them, in the singular.
+const DURATION_WORDS: [(&str, &str); 9] = [
+    ("year", "y"),
+    ("week", "w"),
+    ("day", "d"),
+    ("hour", "h"),
+    ("hr", "h"),
+    ("minute", "m"),
+    ("min", "m"),
+    ("second", "s"),
+    ("sec", "s"),
+];
 /// The largest first.
 const SIZE_UNITS: [(&str, u64); 10] = [
     ("TiB", 1 << 40),
@@ -212,6 +229,11 @@ mod tests {
         ] {
             assert!(duration_ms(text).is_err(), "{text}");
         }
+        for (words, short) in [("1 day", "1d"), ("2 Hours 30 min", "2h30m"), ("1.5 weeks", "252h")]
+        {
+            assert_eq!(duration_ms(words), duration_ms(short), "{words}");
+        }
+        assert!(duration_ms("1 month").is_err());
         assert_eq!(duration_within("1ms", 100, 300_000).unwrap_err(), "expected 100ms to 5m");
         for (ms, wanted) in [(0, "0ms"), (50, "50ms"), (300_000, "5m"), (90_000, "90s")] {
             assert_eq!(duration_text(ms), wanted);

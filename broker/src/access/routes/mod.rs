@@ -4,6 +4,7 @@ mod account_form;
 pub(crate) mod audit;
 pub(crate) mod certificates;
 pub(crate) mod keys;
+mod local_sign_in;
 pub(crate) mod sessions;
 pub(crate) mod sign_in;
 pub(crate) mod single_sign_on;

@@ -78,6 +78,9 @@ pub(crate) fn sign_out(
     if let Some(claims) = call.requester.session() {
         call.services.session_reports.end(claims.session)?;
     }
+    if call.requester.is_link() {
+        call.services.auth.end_local_credential(call.requester.origin());
+    }
     Ok(Json(EmptyObject {}))
 }
 

@@ -1,6 +1,8 @@
 //! This feature's routes, in the order of the documentation.
 
-use super::{audit, certificates, keys, sessions, sign_in, single_sign_on, users, whoami};
+use super::{
+    audit, certificates, keys, local_sign_in, sessions, sign_in, single_sign_on, users, whoami,
+};
 use crate::access::AccessServices;
 use crate::access::audit_service::AuditVerification;
 use crate::http::handler::{ServiceHandler, route};
@@ -46,6 +48,12 @@ fn sign_in_routes() -> Vec<RouteEntry<ServiceHandler<AccessServices>>> {
             .audit(WithoutAnswer),
         route(Post, "/api/strobe/v1/setup/link", Owner, Refused, sign_in::setup_link)
             .summary("Returns the token of the setup link.")
+            .audit(WithoutAnswer),
+        route(Post, "/api/strobe/v1/local-sign-in", Anybody, Unaffected, local_sign_in::redeem)
+            .summary("Trades the token of a local link for an administrator's credential.")
+            .audit(WithoutAnswer),
+        route(Post, "/api/strobe/v1/local-sign-in/link", Owner, Refused, local_sign_in::link)
+            .summary("Returns a single-use link that makes a browser on loopback an administrator.")
             .audit(WithoutAnswer),
         route(Post, "/api/strobe/v1/password", Person, Unaffected, sign_in::change_password)
             .summary("Changes the requester's password, and ends their other sessions.")

@@ -1,6 +1,8 @@
 //! Tells requesters what the broker knows of them, and what they may do.
 
 use crate::access::AccessServices;
+use crate::access::local_links::accepts_links;
+use crate::access::operator_command::OperatorCommand;
 use crate::http::body::Json;
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
@@ -19,7 +21,7 @@ pub(crate) struct RequesterDescription {
     // Never the values: an echo would let a page's script read an `HttpOnly` cookie.
     has_authorization: bool,
     has_cookie: bool,
-    /// The credential that was accepted: `key`, `session`, `certificate` or `proxy`.
+    /// The credential that was accepted: `key`, `session`, `certificate`, `proxy` or `link`.
     via: Option<&'static str>,
     /// The label matchers to which the rights are limited.
     only: Option<String>,
@@ -28,6 +30,8 @@ pub(crate) struct RequesterDescription {
     has_password: bool,
     sign_in: SignInStatus,
     may: RequesterRights,
+    /// `null` unless the requester is an administrator, or could use a local link.
+    command: Option<OperatorCommand>,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -35,6 +39,8 @@ struct SignInStatus {
     required: bool,
     /// Whether there is no administrator yet.
     needs_setup: bool,
+    /// Whether a link from `strobe user link --browser` would work for this client.
+    has_local_link: bool,
     /// The name of the single sign-on provider.
     sso: Option<String>,
     /// Why the credentials that came with the request were refused.
@@ -63,6 +69,7 @@ pub(crate) fn describe(
 ) -> Result<Json<RequesterDescription>, ServiceError> {
     let requester = call.requester;
     let may = |access: RouteAccess| access.admits_requester(requester);
+    let has_local_link = accepts_links(requester.origin());
 
     // A browser that has not signed in yet has no problem, whatever it sends for a proxy.
     let problem = (requester.problem())
@@ -81,6 +88,7 @@ pub(crate) fn describe(
         sign_in: SignInStatus {
             required: requester.origin().asks_sign_in,
             needs_setup: call.services.auth.directory().administrator_count == 0,
+            has_local_link,
             sso: call.services.sign_on.as_ref().map(|service| service.settings.label.clone()),
             problem: problem.map(|why| why.to_string()),
         },
@@ -93,6 +101,8 @@ pub(crate) fn describe(
             hosts: may(RouteAccess::Operate) && only(call).is_none(),
             administer: may(RouteAccess::Administer),
         },
+        command: (has_local_link || may(RouteAccess::Administer))
+            .then(|| call.services.command.clone()),
     }))
 }
 

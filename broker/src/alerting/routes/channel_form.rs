@@ -1,8 +1,9 @@
-//! Adds, removes and exports channels that are in no `alertmanager.yml`. Each gets every alert that its filter matches.
+//! Adds, edits, removes and exports channels that are in no `alertmanager.yml`. Each gets every alert that its filter matches.
 //!
 //! They are kept as a routing of their own making, in JSON. An operator's file is never rewritten. Only listed
 //! settings are accepted, because others would let an administrator read the broker's files or run commands.
 
+use super::known_names::unknown_host_warnings;
 use super::params::parse_matchers;
 use crate::alerting::AlertingServices;
 use crate::alerting::files::{FORM_GROUP_INTERVAL, NamedText, ROUTING_NAME, RoutingFiles};
@@ -14,11 +15,12 @@ use crate::http::requester::RequesterRole;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use strobe_rules::rule_file::to_yaml;
 
 /// It holds secrets, and so has no `Debug`.
-#[derive(Deserialize, JsonSchema)]
+#[derive(Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct NewChannel {
     name: String,
@@ -29,6 +31,32 @@ pub(crate) struct NewChannel {
     settings: BTreeMap<String, String>,
     /// Label matchers, such as `severity=critical`. All must match.
     #[serde(default)]
+    filter: Vec<String>,
+    /// Replace the added channel of this name. A secret setting that is left out keeps its value.
+    #[serde(default)]
+    replace: bool,
+}
+
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct SavedChannel {
+    name: String,
+    /// What may not be meant, such as an unknown host in the filter.
+    warnings: Vec<String>,
+}
+
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct AddedChannelList {
+    channels: Vec<ChannelDescription>,
+}
+
+/// An added channel, without its secrets.
+#[derive(Serialize, JsonSchema)]
+struct ChannelDescription {
+    name: String,
+    kind: String,
+    settings: BTreeMap<String, String>,
+    /// The names of the settings that have a value, which is hidden.
+    secrets: Vec<String>,
     filter: Vec<String>,
 }
 
@@ -53,17 +81,28 @@ pub(crate) struct ReceiverName {
 
 pub(crate) fn add(
     call: &ServiceCall<'_, AlertingServices>,
-) -> Result<Json<ReceiverName>, ServiceError> {
+) -> Result<Json<SavedChannel>, ServiceError> {
     // The parser's own message could quote a secret, and would go into the audit log.
     let channel: NewChannel = serde_json::from_slice(&call.request.body).map_err(|_| {
         ServiceError::invalid(r#"expected JSON like {"name":…,"kind":…,"settings":{…}}"#)
     })?;
-    let added = AddedChannel { receiver: channel.receiver()?, route: channel.route()? };
     if !channel.filter.is_empty() {
         call.services.documents.admit_alert_forms()?;
     }
 
+    let warnings = RefCell::new(Vec::new());
     edit_receivers(call, |receivers| {
+        if channel.replace {
+            let old = receivers.iter_mut().find(|other| other.receiver["name"] == channel.name);
+            let old = old.ok_or_else(|| ServiceError::not_found(NO_SUCH_CHANNEL))?;
+            let edited = channel.with_secrets_of(old.to_form());
+            *old = edited.to_stored()?;
+            warnings.replace(edited.warnings());
+            return Ok(());
+        }
+
+        let added = channel.to_stored()?;
+        warnings.replace(channel.warnings());
         let is_in_file = call.services.documents.current().routing_config().defines(&channel.name);
         if is_in_file || receivers.iter().any(|other| other.receiver["name"] == channel.name) {
             return Err(ServiceError::conflict(format!(
@@ -75,12 +114,31 @@ pub(crate) fn add(
             let why = format!("more than {CHANNELS_MAX} channels need an alertmanager.yml");
             return Err(ServiceError::refused(why));
         }
-        receivers.push(added.clone());
+        receivers.push(added);
         Ok(())
     })?;
     let after = Some(json!({ "kind": channel.kind, "filter": channel.filter }));
     call.note(AuditNote { after, ..AuditNote::default() });
-    Ok(Json(ReceiverName { name: channel.name }))
+
+    let mut warnings = warnings.take();
+    warnings.extend(unknown_host_warnings(call, &parse_matchers(&channel.filter)?));
+    Ok(Json(SavedChannel { name: channel.name, warnings }))
+}
+
+pub(crate) fn list(
+    call: &ServiceCall<'_, AlertingServices>,
+) -> Result<Json<AddedChannelList>, ServiceError> {
+    let documents = call.services.documents.current();
+    let files = documents.routing.as_ref().and_then(|routing| routing.added.as_ref());
+    let stored = files.map(own_receivers).transpose()?.unwrap_or_default();
+
+    let describe = |channel: &AddedChannel| {
+        let NewChannel { name, kind, mut settings, filter, .. } = channel.to_form();
+        let secrets =
+            settings.extract_if(.., |key, _| is_secret(key)).map(|(key, _)| key).collect();
+        ChannelDescription { name, kind, settings, secrets, filter }
+    };
+    Ok(Json(AddedChannelList { channels: stored.iter().map(describe).collect() }))
 }
 
 pub(crate) fn remove(
@@ -89,9 +147,7 @@ pub(crate) fn remove(
 ) -> Result<Json<ReceiverName>, ServiceError> {
     edit_receivers(call, |receivers| {
         let index = receivers.iter().position(|other| other.receiver["name"] == receiver.name);
-        receivers.remove(
-            index.ok_or_else(|| ServiceError::not_found("no added channel has that name"))?,
-        );
+        receivers.remove(index.ok_or_else(|| ServiceError::not_found(NO_SUCH_CHANNEL))?);
         Ok(())
     })?;
     Ok(Json(receiver))
@@ -145,12 +201,16 @@ fn routes_in_file(route: &Value) -> Vec<Value> {
     lists.map(|matchers| json!({ "receiver": route["receiver"], "continue": true, "matchers": matchers })).collect()
 }
 
+fn is_secret(key: &str) -> bool {
+    !OPEN_KEYS.contains(&key)
+}
+
 fn hide_secrets(value: &mut Value) {
     match value {
         Value::String(text) => "<secret>".clone_into(text),
         Value::Array(items) => items.iter_mut().for_each(hide_secrets),
         Value::Object(fields) => {
-            let others = fields.iter_mut().filter(|(key, _)| !OPEN_KEYS.contains(&key.as_str()));
+            let others = fields.iter_mut().filter(|(key, _)| is_secret(key));
             others.for_each(|(_, value)| hide_secrets(value));
         }
         _ => {}
@@ -209,7 +269,56 @@ fn routing_tree(channels: &[AddedChannel], root_receiver: &Value) -> Value {
     })
 }
 
+impl AddedChannel {
+    /// The reverse of [`NewChannel::to_stored`].
+    fn to_form(&self) -> NewChannel {
+        let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        let mut form = NewChannel {
+            name: text(&self.receiver["name"]),
+            kind: String::new(),
+            settings: BTreeMap::new(),
+            filter: self.route["matchers"].as_array().into_iter().flatten().map(text).collect(),
+            replace: false,
+        };
+        for [kind, keys] in KIND_SETTINGS {
+            let Some(configs) = self.receiver.get(format!("{kind}_configs")) else { continue };
+            kind.clone_into(&mut form.kind);
+            for key in keys.split(", ") {
+                let value = match key {
+                    "bearer_token" => &configs[0]["http_config"]["authorization"]["credentials"],
+                    _ => &configs[0][key],
+                };
+                form.settings.extend((!value.is_null()).then(|| (key.to_owned(), text(value))));
+            }
+        }
+        form
+    }
+}
+
 impl NewChannel {
+    fn to_stored(&self) -> Result<AddedChannel, ServiceError> {
+        Ok(AddedChannel { receiver: self.receiver()?, route: self.route()? })
+    }
+
+    /// Fills in the secrets that an edit leaves out.
+    fn with_secrets_of(&self, old: Self) -> Self {
+        let mut settings = old.settings;
+        settings.retain(|key, _| old.kind == self.kind && is_secret(key));
+        settings.extend(self.settings.clone());
+        Self { settings, ..self.clone() }
+    }
+
+    fn has(&self, key: &str) -> bool {
+        self.settings.get(key).is_some_and(|value| !value.trim().is_empty())
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        let is_public = self.kind == "rocketchat" && !self.has("api_url");
+        let warning =
+            "without api_url, the token and all messages go to the public server open.rocket.chat";
+        Vec::from_iter(is_public.then(|| warning.to_owned()))
+    }
+
     fn route(&self) -> Result<Value, ServiceError> {
         if self.filter.iter().map(String::len).sum::<usize>() > VALUE_BYTES_MAX {
             return Err(ServiceError::invalid(format!(
@@ -259,6 +368,12 @@ impl NewChannel {
             }
         }
 
+        // Alertmanager accepts these without a recipient, and their services then refuse every message.
+        if let Some([_, key]) = RECIPIENT_KEYS.iter().find(|[of, key]| of == kind && !self.has(key))
+        {
+            return Err(ServiceError::invalid(format!("{kind} needs a recipient: set `{key}`")));
+        }
+
         let mut receiver = json!({ "name": name });
         receiver[format!("{kind}_configs")] = json!([config]);
         Ok(receiver)
@@ -297,6 +412,8 @@ const OPEN_KEYS: [&str; 10] = [
     "to_user",
     "provider",
 ];
+const RECIPIENT_KEYS: [[&str; 2]; 2] = [["rocketchat", "channel"], ["wechat", "to_user"]];
+const NO_SUCH_CHANNEL: &str = "no added channel has that name";
 const CHANNELS_MAX: usize = 50;
 const NAME_BYTES_MAX: usize = 100;
 const VALUE_BYTES_MAX: usize = 2048;

@@ -7,8 +7,8 @@ use crate::http::param::RouteParam;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use strobe_rules::dispatch::DispatchError;
-use strobe_rules::duration;
 use strobe_rules::matcher::MatcherSet;
+use strobe_wire::settings::duration_within;
 
 /// Selects a page of a list.
 #[derive(Deserialize, JsonSchema)]
@@ -81,7 +81,7 @@ pub(super) fn parse_duration_ms(
     text: Option<&str>,
 ) -> Result<Option<i64>, ServiceError> {
     let parse = |text| {
-        let ms = duration::parse_ms(text).ok().filter(|ms| 0 < *ms);
+        let ms = duration_within(text, 1, DURATION_MS_MAX).ok().map(u64::cast_signed);
         ms.ok_or_else(|| bad_value(name, text, "a duration above 0, such as 30m, 4h or 2d"))
     };
     text.map(parse).transpose()
@@ -112,3 +112,5 @@ pub(crate) const DEFAULT_LIMIT: usize = 100;
 
 /// Each matcher is tried on every alert while the dispatcher waits.
 const MATCHERS_MAX: usize = 256;
+/// 292 years, as in Prometheus.
+const DURATION_MS_MAX: u64 = i64::MAX.cast_unsigned() / 1_000_000;

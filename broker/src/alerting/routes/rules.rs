@@ -1,5 +1,6 @@
 //! Compiles the rule form, and reads, saves and removes rule files.
 
+use super::typed_rules::{file_name, short_duration, shorten_durations};
 use crate::alerting::AlertingServices;
 use crate::alerting::rule_service::{RuleFileUpload, no_such_file};
 use crate::http::body::{Form, Json};
@@ -57,12 +58,12 @@ pub(crate) struct RuleDraft {
 
 pub(crate) fn compile(
     call: &ServiceCall<'_, AlertingServices>,
-    Json(draft): Json<RuleDraft>,
+    Json(mut draft): Json<RuleDraft>,
 ) -> Result<Json<CompiledRule>, ServiceError> {
+    draft.rule.iter_mut().for_each(shorten_durations);
+    let interval = draft.interval.as_deref().filter(|text| !text.is_empty()).map(short_duration);
     let yaml = match (&draft.rule, draft.yaml) {
-        (Some(rule), None) => {
-            form_to_yaml(rule, draft.interval.as_deref().filter(|text| !text.is_empty()))
-        }
+        (Some(rule), None) => form_to_yaml(rule, interval.as_deref()),
         (None, Some(yaml)) => yaml,
         _ => return Err(ServiceError::invalid("the body needs either `rule` or `yaml`")),
     };
@@ -77,10 +78,9 @@ pub(crate) fn compile(
     let first_alert = file.rules().min_by_key(|rule| rule.kind != RuleKind::Alerting);
     let rule = first_alert.ok_or_else(|| ServiceError::invalid("the file has no rule"))?;
 
-    let stem = rule.name.replace(|letter: char| !letter.is_alphanumeric() && letter != '_', "-");
     Ok(Json(CompiledRule {
         yaml,
-        file: format!("{stem:.60}.yml"),
+        file: file_name(&rule.name),
         expression: rule.expression.clone(),
         chart_expression: rule.chart_expression.clone(),
         threshold: rule.threshold,

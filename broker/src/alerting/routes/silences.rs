@@ -1,6 +1,8 @@
 //! Lists, creates, edits and ends silences. Unlike Alertmanager's API, it takes matchers as text, and a duration,
 //! so that the client's clock does not matter.
 
+use super::exporter_silences::{ExporterTwins, matchers_for_exporters, misses_exporters};
+use super::known_names::resolve_words;
 use super::params::{DEFAULT_LIMIT, PageParams, parse_duration_ms, parse_matchers, required_text};
 use crate::alerting::AlertingServices;
 use crate::alerting::visibility::VisibleAlerts;
@@ -9,10 +11,8 @@ use crate::http::call::ServiceCall;
 use crate::http::error::{ServiceError, bad_value};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use strobe_promql::QueryOutput;
 use strobe_rules::dispatch::{AlertDispatcher, AlertSilence, SilenceSchedule, SilenceState};
-use strobe_rules::labels::LabelSet;
-use strobe_rules::matcher::{LabelMatcher, MatcherSet};
+use strobe_rules::matcher::{MatchOperator, MatcherSet};
 
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct SilenceQuery {
@@ -26,7 +26,13 @@ pub(crate) struct SilenceQuery {
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct SilenceDraft {
     /// Label matchers, such as `severity=critical`. All must match.
+    #[serde(default)]
     filter: Vec<String>,
+    /// The name of an alert, or else of a host. It takes the place of a filter `alertname=WORD`.
+    #[serde(default)]
+    word: Vec<String>,
+    /// If it selects hosts, mute their local exporters too.
+    with_exporters: bool,
     /// Who creates the silence. It is ignored if a user is signed in.
     by: Option<String>,
     /// The reason for the silence.
@@ -73,6 +79,8 @@ pub(crate) struct ListedSilence {
     zone: Option<String>,
     /// How many alerts it mutes.
     alerts: usize,
+    /// Whether it also mutes the local exporters of its hosts.
+    covers_exporters: bool,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -82,9 +90,17 @@ pub(crate) struct SavedSilence {
     /// If it selects hosts but not their local exporters: the matchers of a second silence, which would.
     #[serde(skip_serializing_if = "Option::is_none")]
     exporter_matchers: Option<Vec<String>>,
-    /// Present if the change is in force, but a restart would lose it.
+    /// Present if a word names nothing that is known, or if a restart would lose the change.
     #[serde(skip_serializing_if = "Option::is_none")]
     warning: Option<String>,
+}
+
+/// What decides whether a silence gets a twin for local exporters.
+struct ExporterCover {
+    /// The id of the twin of the silence that is edited.
+    old_twin: Option<String>,
+    is_wanted: bool,
+    is_any_missed: bool,
 }
 
 pub(crate) fn list(
@@ -101,13 +117,22 @@ pub(crate) fn list(
     }
 
     call.services.alerts.read(|dispatcher, now_ms| {
+        let twins = ExporterTwins::find(call.visible(dispatcher), dispatcher, now_ms);
         let mut silences = in_listing_order(call.visible(dispatcher), now_ms);
         silences.retain(|silence| {
-            states.is_empty() || states.contains(&silence.state(now_ms).as_str())
+            let is_wanted = states.is_empty() || states.contains(&silence.state(now_ms).as_str());
+            is_wanted && !twins.is_twin(&silence.id)
         });
 
         let shown = window.of(&silences).map(|silence| {
-            describe(dispatcher, silence, dispatcher.silenced_count(&silence.id), now_ms)
+            let twin = twins.of(&silence.id);
+            let ids = twin.into_iter().chain([silence.id.as_str()]);
+            let alerts = ids.map(|id| dispatcher.silenced_count(id)).sum();
+            ListedSilence {
+                alerts,
+                covers_exporters: twin.is_some(),
+                ..describe(dispatcher, silence, now_ms)
+            }
         });
         Json(SilenceList { total: silences.len(), silences: shown.collect() })
     })
@@ -117,9 +142,18 @@ pub(crate) fn save(
     call: &ServiceCall<'_, AlertingServices>,
     Form(draft): Form<SilenceDraft>,
 ) -> Result<Json<SavedSilence>, ServiceError> {
+    // A client sends a word as a filter too, which is what an older broker makes of it.
+    let mut matchers = parse_matchers(&draft.filter)?;
+    matchers.0.retain(|matcher| {
+        let is_name = matcher.name() == "alertname" && matcher.operator() == MatchOperator::Equal;
+        !is_name || !draft.word.iter().any(|word| word == matcher.value())
+    });
+    let words = resolve_words(call, &draft.word)?;
+    matchers.0.extend(words.matchers);
+
     let mut silence = AlertSilence {
         id: draft.id.unwrap_or_default(),
-        matchers: call.confine(parse_matchers(&draft.filter)?)?,
+        matchers: call.confine(matchers)?,
         by: call
             .author(draft.by.as_deref(), "give the name of the person who creates the silence")?
             .to_owned(),
@@ -143,7 +177,7 @@ pub(crate) fn save(
         call.services.documents.admit_alert_forms()?;
     }
 
-    let exporter_matchers = matchers_for_exporters(call, &silence.matchers);
+    let is_any_missed = misses_exporters(call, &silence.matchers);
     let saved = call.services.alerts.change(|dispatcher, now_ms| {
         // An edit keeps the start, since a silence with another start would be a new one.
         let old_start_ms = call.visible(dispatcher).edited_by(&silence)?.map(|old| old.starts_ms);
@@ -155,20 +189,63 @@ pub(crate) fn save(
             _ => return Err(ServiceError::invalid("give either `duration` or `ends_ms`")),
         };
 
-        let id = match schedule {
-            Some(schedule) => dispatcher.set_recurring_silence(silence, schedule, now_ms)?,
-            None => dispatcher.set_silence(silence, now_ms)?,
-        };
-        let saved = VisibleAlerts::all(dispatcher).silence(&id)?;
-        let silence = describe(dispatcher, saved, muted_count(dispatcher, saved, now_ms), now_ms);
-
-        // One that names an alert and mutes it has found what was meant.
-        let has_found =
-            silence.alerts > 0 && saved.matchers.0.iter().any(|it| it.name() == "alertname");
-        let exporter_matchers = exporter_matchers.filter(|_| !has_found);
-        Ok(SavedSilence { silence, exporter_matchers, warning: None })
+        let twins = ExporterTwins::find(call.visible(dispatcher), dispatcher, now_ms);
+        let old_twin = twins.of(&silence.id).map(str::to_owned);
+        let exporters = ExporterCover { old_twin, is_wanted: draft.with_exporters, is_any_missed };
+        store(dispatcher, silence, schedule.as_ref(), exporters, now_ms)
     })??;
-    Ok(Json(SavedSilence { warning: call.services.alerts.unsaved_warning(), ..saved }))
+
+    let warnings = words
+        .warnings
+        .into_iter()
+        .chain(saved.warning)
+        .chain(call.services.alerts.unsaved_warning());
+    let warning = warnings.reduce(|first, second| format!("{first}; {second}"));
+    Ok(Json(SavedSilence { warning, ..saved }))
+}
+
+/// Stores a silence, and keeps its [twin](super::exporter_silences) in step.
+fn store(
+    dispatcher: &mut AlertDispatcher,
+    silence: AlertSilence,
+    schedule: Option<&SilenceSchedule>,
+    exporters: ExporterCover,
+    now_ms: i64,
+) -> Result<SavedSilence, ServiceError> {
+    let set = |dispatcher: &mut AlertDispatcher, silence| match schedule {
+        Some(schedule) => dispatcher.set_recurring_silence(silence, schedule.clone(), now_ms),
+        None => dispatcher.set_silence(silence, now_ms),
+    };
+    let id = set(dispatcher, silence)?;
+    let saved = VisibleAlerts::all(dispatcher).silence(&id)?.clone();
+    let mut listed = describe(dispatcher, &saved, now_ms);
+    listed.alerts = muted_count(dispatcher, &saved, now_ms);
+
+    // One that names an alert and mutes it has found what was meant.
+    let has_found =
+        listed.alerts > 0 && saved.matchers.0.iter().any(|matcher| matcher.name() == "alertname");
+    let needs_twin = exporters.old_twin.is_some() || exporters.is_any_missed && !has_found;
+    let may_have_twin = exporters.old_twin.is_some() || exporters.is_wanted;
+    let mut missed = matchers_for_exporters(&saved.matchers).filter(|_| needs_twin);
+
+    let mut warning = None;
+    if let Some(matchers) = missed.take_if(|_| may_have_twin) {
+        let twin = AlertSilence { id: exporters.old_twin.unwrap_or_default(), matchers, ..saved };
+        match set(dispatcher, twin.clone()) {
+            Ok(_) => {
+                listed.alerts += muted_count(dispatcher, &twin, now_ms);
+                listed.covers_exporters = true;
+            }
+            Err(why) => warning = Some(format!("the hosts' local exporters are not muted: {why}")),
+        }
+    } else if let Some(old_twin) = exporters.old_twin {
+        dispatcher.expire_silence(&old_twin, now_ms)?;
+    }
+    Ok(SavedSilence {
+        silence: listed,
+        exporter_matchers: missed.as_ref().map(matcher_texts),
+        warning,
+    })
 }
 
 pub(crate) fn expire(
@@ -176,11 +253,18 @@ pub(crate) fn expire(
     Form(SilenceId { id }): Form<SilenceId>,
 ) -> Result<Json<SilenceId>, ServiceError> {
     let id = required_text("id", Some(&id), "name the silence")?;
-    end(call, id)?;
+    call.services.alerts.change(|dispatcher, now_ms| {
+        call.visible(dispatcher).silence(id)?;
+        let twins = ExporterTwins::find(call.visible(dispatcher), dispatcher, now_ms);
+        if let Some(twin) = twins.of(id).map(str::to_owned) {
+            dispatcher.expire_silence(&twin, now_ms)?;
+        }
+        Ok::<_, ServiceError>(dispatcher.expire_silence(id, now_ms)?)
+    })??;
     Ok(Json(SilenceId { id: id.to_owned() }))
 }
 
-/// Ends a silence that the requester may see.
+/// Ends a silence that the requester may see, and no other, as Alertmanager does.
 pub(crate) fn end(call: &ServiceCall<'_, AlertingServices>, id: &str) -> Result<(), ServiceError> {
     call.services.alerts.change(|dispatcher, now_ms| {
         call.visible(dispatcher).silence(id)?;
@@ -199,39 +283,6 @@ pub(super) fn in_listing_order(visible: VisibleAlerts<'_>, now_ms: i64) -> Vec<&
     silences
 }
 
-/// Matchers mean what they do in Alertmanager, so `instance=db-1` misses `instance=127.0.0.1:9121, agent_host=db-1`.
-fn matchers_for_exporters(
-    call: &ServiceCall<'_, AlertingServices>,
-    matchers: &MatcherSet,
-) -> Option<Vec<String>> {
-    let selecting = |name: &str| {
-        matchers.0.iter().find(|it| it.name() == name && !it.matches(&LabelSet::default()))
-    };
-    let of_hosts = selecting("instance")?;
-    if ["job", "agent_host"].into_iter().any(|name| selecting(name).is_some()) {
-        return None;
-    }
-    let of_exporters =
-        LabelMatcher::new("agent_host", of_hosts.operator(), of_hosts.value()).ok()?;
-
-    // This is only advice, so a query that fails or is slow gives none.
-    let output = call.services.queries.run_for(call, |query| {
-        query.engine.instant(
-            LOCAL_TARGETS,
-            query.now_ms,
-            query.limits,
-            query.deadline.within(ADVICE_MS_MAX),
-        )
-    });
-    let Ok(QueryOutput::Vector(targets)) = output else { return None };
-    let mut targets = targets.iter().map(|(labels, _)| labels.iter().collect::<LabelSet>());
-    let is_any_missed =
-        targets.any(|target| of_exporters.matches(&target) && !of_hosts.matches(&target));
-
-    let replaced = matchers.0.iter().map(|it| if it == of_hosts { &of_exporters } else { it });
-    is_any_missed.then(|| replaced.map(ToString::to_string).collect())
-}
-
 /// The dispatcher's own count does not know a new silence before its next step.
 fn muted_count(dispatcher: &AlertDispatcher, silence: &AlertSilence, now_ms: i64) -> usize {
     let is_active = silence.state(now_ms) == SilenceState::Active;
@@ -241,26 +292,24 @@ fn muted_count(dispatcher: &AlertDispatcher, silence: &AlertSilence, now_ms: i64
         .count()
 }
 
-fn describe(
-    dispatcher: &AlertDispatcher,
-    silence: &AlertSilence,
-    muted_count: usize,
-    now_ms: i64,
-) -> ListedSilence {
+fn matcher_texts(matchers: &MatcherSet) -> Vec<String> {
+    matchers.0.iter().map(ToString::to_string).collect()
+}
+
+/// Describes a silence as if it had no twin, and muted nothing.
+fn describe(dispatcher: &AlertDispatcher, silence: &AlertSilence, now_ms: i64) -> ListedSilence {
     let schedule = dispatcher.silence_schedule(&silence.id);
     ListedSilence {
         repeat: schedule.map(ToString::to_string),
         zone: schedule.map(|schedule| schedule.zone.clone()),
         id: silence.id.clone(),
         state: silence.state(now_ms).as_str(),
-        matchers: silence.matchers.0.iter().map(ToString::to_string).collect(),
+        matchers: matcher_texts(&silence.matchers),
         by: silence.by.clone(),
         comment: silence.comment.clone(),
         starts_ms: silence.starts_ms,
         ends_ms: silence.ends_ms,
-        alerts: muted_count,
+        alerts: 0,
+        covers_exporters: false,
     }
 }
-
-const LOCAL_TARGETS: &str = r#"last_over_time(up{agent_host!=""}[1h])"#;
-const ADVICE_MS_MAX: u64 = 2_000;

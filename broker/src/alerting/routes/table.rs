@@ -131,10 +131,12 @@ fn alert_routes() -> Vec<RouteEntry<ServiceHandler<AlertingServices>>> {
             .changes_alerting()
             .audit(Always),
         route(Post, "/api/strobe/v1/channels/add", Administer, Refused, channel_form::add)
-            .summary("Adds a channel for all alerts, or for those that match a filter.")
+            .summary("Adds or replaces a channel for all alerts, or for those that match a filter.")
             .takes_json::<channel_form::NewChannel>()
             .changes_alerting()
             .audit(Always),
+        route(Get, "/api/strobe/v1/channels/added", Administer, Refused, channel_form::list)
+            .summary("Lists the channels that were added with `channels/add`, without their secrets."),
         route(Post, "/api/strobe/v1/channels/remove", Administer, Refused, channel_form::remove)
             .summary("Removes a channel that was added with `channels/add`.")
             .changes_alerting()

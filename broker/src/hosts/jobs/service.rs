@@ -1,9 +1,12 @@
 //! Makes the secret URLs of jobs, and takes their reports.
 
+use crate::access::operator_command::quoted_path;
 use crate::cluster::feature_gate::FeatureGate;
 use crate::cluster::run::PlaneHandle;
+use crate::hosts::check_labels::{CheckKey, CheckLabels};
 use crate::http::error::ServiceError;
 use crate::http::rate::{RateLimit, RateTable, SECOND_US};
+use crate::logs::own_entries::OwnEntryWriter;
 use crate::metrics::live_feed::LiveFeed;
 use crate::parts::BrokerParts;
 use crate::settings::config::BrokerConfig;
@@ -11,6 +14,7 @@ use crate::settings::live::LiveSettings;
 use crate::system::clock::{elapsed_ms, monotonic, wall_ms};
 use crate::system::threads::lock;
 use sha2::{Digest, Sha256};
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 use strobe_cluster::kinds::job_runs::{self, FAILED, JobChange, JobRecord, JobReport};
@@ -23,12 +27,15 @@ pub(crate) struct JobService {
     config: Arc<BrokerConfig>,
     settings: LiveSettings,
     default_url: Mutex<Option<String>>,
+    /// Set if the dashboard in this process has a certificate from the fleet's CA.
+    authority_file: Mutex<Option<PathBuf>>,
+    messages: OwnEntryWriter,
     rates: Mutex<RateTable>,
     started_at: Instant,
 }
 
 impl JobService {
-    pub(crate) fn new(parts: &BrokerParts, live_feed: LiveFeed) -> Self {
+    pub(crate) fn new(parts: &BrokerParts, live_feed: LiveFeed, messages: OwnEntryWriter) -> Self {
         Self {
             live_feed,
             plane: parts.plane.clone(),
@@ -36,6 +43,8 @@ impl JobService {
             config: parts.config.clone(),
             settings: parts.settings.clone(),
             default_url: Mutex::default(),
+            authority_file: Mutex::default(),
+            messages,
             rates: Mutex::default(),
             started_at: monotonic(),
         }
@@ -44,6 +53,36 @@ impl JobService {
     /// Sets the dashboard's address, for the case that none is configured.
     pub(crate) fn set_default_url(&self, url: &str) {
         *lock(&self.default_url) = Some(url.to_owned());
+    }
+
+    pub(crate) fn set_authority_file(&self, file: &Path) {
+        *lock(&self.authority_file) = Some(file.to_owned());
+    }
+
+    /// Returns the lines that say how a job reports to its URL.
+    pub(crate) fn url_advice(&self, url: &str) -> String {
+        // Another URL than the dashboard's own leads to a proxy, which has a certificate of its own.
+        let own_url = lock(&self.default_url).clone();
+        let is_own = own_url.as_ref().is_some_and(|own| port_of(own) == port_of(url));
+        let authority = lock(&self.authority_file).clone().filter(|_| is_own);
+        let (trust, remark) = match authority {
+            Some(file) => (
+                format!("--cacert {} ", quoted_path(&file)),
+                " Another machine or user needs a copy of authority.crt, which is not secret.",
+            ),
+            None if own_url.is_none() && url.starts_with("https:") => (
+                String::new(),
+                " If the dashboard has Strobe's default certificate, add --cacert with a copy of its authority.crt.",
+            ),
+            None => (String::new(), ""),
+        };
+
+        // Without -L, curl takes a redirect for a success.
+        format!(
+            "\nRun this after each success. The URL is secret, and is not shown again:\n\n    \
+             curl -fsSL --max-redirs 0 -m 10 --retry 5 -o /dev/null {trust}{url}\n\n\
+             Append /start before a run, /fail after a failure, or /$? for the exit code.{remark}"
+        )
     }
 
     /// Gives a job a new secret by `change`. Returns its URL, which cannot be had again.
@@ -64,17 +103,36 @@ impl JobService {
         Ok(format!("{}/api/strobe/v1/ping/{secret}", settings.text(URL_KEY).trim_end_matches('/')))
     }
 
-    /// Stores a report. `suffix` is what follows the secret and its slash.
-    pub(crate) fn report(&self, secret: &str, suffix: &str) -> Result<(), ServiceError> {
+    /// Stores a report, and its message if it has one. `suffix` is what follows the secret and its slash.
+    ///
+    /// The message gets the labels that `labels_of` returns for its job, since they decide who may read it.
+    pub(crate) fn report(
+        &self,
+        secret: &str,
+        suffix: &str,
+        message: &[u8],
+        labels_of: impl Fn(&CheckKey) -> Result<CheckLabels, ServiceError>,
+    ) -> Result<(), ServiceError> {
         let hash = Sha256::digest(secret);
-        if self.plane.read(move |state| job_runs::job_with_hash(state, &hash))?.is_none() {
+        let Some(job) = self.plane.read(move |state| job_runs::job_with_hash(state, &hash))? else {
             return Err(ServiceError::not_found("no job has this URL; it may have been replaced"));
-        }
+        };
+        let message = message.trim_ascii_end();
+        let store_message = || {
+            let key = [job.instance.clone(), job.check.clone()];
+            self.store_message(&job, labels_of(&key)?, message)
+        };
+
         let exit_code = match suffix {
             "" => Some(0),
             "start" => None,
             "fail" => Some(FAILED),
-            "log" => return Ok(()),
+            "log" if message.is_empty() => return Ok(()),
+            "log" => {
+                // Messages have a rate of their own, so that they cannot keep a run from being recorded.
+                self.check_rate(secret.as_bytes())?;
+                return store_message();
+            }
             code => Some(code.parse::<u8>().map_err(|_| ServiceError::invalid("the URL may be followed by /start, /fail, or an exit code from /0 to /255"))?.into()),
         };
 
@@ -83,7 +141,27 @@ impl JobService {
             hash: hash.to_vec(),
             exit_code,
             broker: self.own_id()?,
-        }))
+        }))?;
+
+        // The run is recorded, and an error would make the job report it again.
+        if !message.is_empty()
+            && let Err(why) = store_message()
+        {
+            log::warn!("the message of {} of {} is not stored: {why}", job.check, job.instance);
+        }
+        Ok(())
+    }
+
+    fn store_message(
+        &self,
+        job: &JobRecord,
+        mut labels: CheckLabels,
+        message: &[u8],
+    ) -> Result<(), ServiceError> {
+        let own =
+            [("service_name", "strobe-job"), ("instance", &job.instance), ("check", &job.check)];
+        labels.extend(own.map(|(name, value)| (name.to_owned(), value.to_owned())));
+        self.messages.store(&labels, &String::from_utf8_lossy(message))
     }
 
     /// A standalone broker is broker 1 of the cluster that it may found.
@@ -104,6 +182,10 @@ impl JobService {
             .take(&[meter], elapsed_ms(self.started_at) * 1000)
             .map_err(|wait| ServiceError::rate_limited("this job reports too often", wait.seconds))
     }
+}
+
+fn port_of(url: &str) -> Option<u16> {
+    url::Url::parse(url).ok()?.port_or_known_default()
 }
 
 const URL_KEY: &str = "broker.alerts.external_url";

@@ -22,7 +22,7 @@ pub(super) struct ProbeId {
 }
 
 /// A probe of one machine or site.
-#[derive(PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct ProbeJob {
     pub(super) id: ProbeId,
     pub(super) spec: ProbeSpec,
@@ -80,6 +80,14 @@ impl ProbeJob {
     pub(super) fn new(target: &TargetRecord, spec: ProbeSpec, timeout: Duration) -> Self {
         let id = ProbeId { instance: target.name.clone(), check: spec.kind.to_string() };
         Self { id, spec, address: target.address.clone(), timeout }
+    }
+
+    /// Returns this probe with the address that `find` has for its machine's name, if it needs and lacks one.
+    pub(crate) fn with_found_address(&self, find: impl Fn(&str) -> Option<IpAddr>) -> Option<Self> {
+        if !self.address.is_empty() || matches!(self.spec.kind, ProbeKind::Url(_)) {
+            return None;
+        }
+        Some(Self { address: find(&self.id.instance)?.to_string(), ..self.clone() })
     }
 
     pub(crate) fn run(&self, credentials: &CheckCredentials) -> ProbeResult {

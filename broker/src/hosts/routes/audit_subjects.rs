@@ -17,8 +17,9 @@ fn host_name(call: &ServiceCall<'_, HostServices>) -> Option<String> {
 }
 
 fn checked_host_name(call: &ServiceCall<'_, HostServices>) -> Option<String> {
-    let check = meant_check(call, call.form.optional("check")?).ok()?;
-    record_name(call, host_of(call.form.optional("host"), &check).ok()?)
+    let text = call.form.optional("check")?;
+    let check = meant_check(call, text).ok()?;
+    record_name(call, host_of(call.form.optional("host"), text, &check).ok()?)
 }
 
 /// A host may be named by its id, while its record is kept under its name.
@@ -28,8 +29,13 @@ fn record_name(call: &ServiceCall<'_, HostServices>, asked: &str) -> Option<Stri
 
 fn host(services: &HostServices, name: &str) -> Option<Value> {
     let host = services.machines.target(name).ok()?.filter(|host| !host.is_removed())?;
-    Some(json!({
+    let mut state = json!({
         "address": host.address, "group": host.group, "tags": host.tags,
         "checks": host.checks, "retired": host.retired_ms != 0,
-    }))
+    });
+    if let Some(note) = services.machines.note(name).ok()? {
+        state["note"] = note.note().into();
+        state["link"] = note.link().into();
+    }
+    Some(state)
 }

@@ -7,11 +7,13 @@ use crate::hosts::check_list_service::ListedCheck;
 use crate::http::body::{Form, Json, PlainText};
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
-use crate::settings::check_spec::{AnyCheck, SpecError};
+use crate::settings::check_spec::AnyCheck;
 use crate::settings::job_spec::JobSpec;
 use crate::system::clock::wall_ms;
+use regex::Regex;
 use schemars::JsonSchema;
 use serde::Deserialize;
+use std::sync::LazyLock;
 use strobe_cluster::kinds::job_runs::{JobChange, JobRecord};
 
 #[derive(Deserialize, JsonSchema)]
@@ -62,6 +64,7 @@ pub(crate) fn add(
     call: &ServiceCall<'_, HostServices>,
     Form(form): Form<NewCheck>,
 ) -> Result<PlainText, ServiceError> {
+    refuse_two_urls(&form.address.check)?;
     let mut check = meant_check(call, &form.address.check)?;
     refuse_script(call, &check)?;
     for (name, value) in [
@@ -86,7 +89,7 @@ pub(crate) fn add(
     }
 
     // A name that is no machine yet has to lead somewhere by itself.
-    let asked = host_of(form.address.host.as_deref(), &check)?;
+    let asked = host_of(form.address.host.as_deref(), &form.address.check, &check)?;
     let name = match call.services.machines.resolve_name(asked)? {
         Some(name) => name,
         None if check.own_name().is_some() || is_address_or_name(asked) => asked.to_owned(),
@@ -105,7 +108,7 @@ pub(crate) fn add(
     }
     let url = call.services.machines.put_check(&name, &check, replaced.as_deref())?;
     // The audit log keeps only the first line.
-    let advice = url.as_deref().map(url_advice).unwrap_or_default();
+    let advice = url.map(|url| call.services.jobs.url_advice(&url)).unwrap_or_default();
     Ok(PlainText(format!("Saved the check {} of {name}.{advice}", check.label())))
 }
 
@@ -149,19 +152,23 @@ pub(crate) fn replace_url(
     }
     let url =
         call.services.jobs.issue_url(JobRecord::named(&name, &label), JobChange::ReplaceHash)?;
-    Ok(PlainText(format!("Replaced the URL of {label} of {name}.{}", url_advice(&url))))
+    Ok(PlainText(format!(
+        "Replaced the URL of {label} of {name}.{}",
+        call.services.jobs.url_advice(&url)
+    )))
 }
 
 pub(crate) fn ping(call: &ServiceCall<'_, HostServices>) -> Result<PlainText, ServiceError> {
     let (secret, suffix) = call.path_param.split_once('/').unwrap_or((call.path_param, ""));
-    call.services.jobs.report(secret, suffix.trim_matches('/'))?;
+    let labels_of = |key: &CheckKey| call.services.machines.labels_of_check(key);
+    call.services.jobs.report(secret, suffix.trim_matches('/'), &call.request.body, labels_of)?;
     Ok(PlainText("OK".to_owned()))
 }
 
 impl CheckAddress {
     fn resolve(&self, call: &ServiceCall<'_, HostServices>) -> Result<CheckKey, ServiceError> {
         let check = meant_check(call, &self.check)?;
-        let asked = host_of(self.host.as_deref(), &check)?;
+        let asked = host_of(self.host.as_deref(), &self.check, &check)?;
         Ok([
             call.services.machines.resolve_name(asked)?.unwrap_or_else(|| asked.to_owned()),
             check.label(),
@@ -176,12 +183,10 @@ pub(super) fn meant_check(
 ) -> Result<AnyCheck, ServiceError> {
     let text = text.trim();
     let has_schedule = ["every", "cron"].iter().any(|name| call.form.optional(name).is_some());
-    let job = format!("job:{text}");
+    let title = job_title(text);
+    let job = format!("job:{}", JobSpec::name_for(title.unwrap_or(text)));
     match parse(text) {
-        _ if has_schedule && !text.contains(':') => match JobSpec::named(text) {
-            Some(_) => parse(&job),
-            None => Err(ServiceError::invalid(SpecError::JobName)),
-        },
+        _ if title.is_some() && (has_schedule || text.starts_with("job:")) => parse(&job),
         Err(_)
             if call
                 .services
@@ -205,23 +210,84 @@ pub(super) fn meant_check(
     }
 }
 
-fn url_advice(url: &str) -> String {
-    format!(
-        "\nRun this after each success. The URL is secret, and is not shown again:\n\n    \
-         curl -fsS -m 10 --retry 5 -o /dev/null {url}\n\n\
-         Append /start before a run, /fail after a failure, or /$? for the exit code."
-    )
+/// Returns what a person calls a job, unless the text is a URL, another kind of check, or a job with its options.
+fn job_title(text: &str) -> Option<&str> {
+    let text = text.trim();
+    let title = match text.strip_prefix("job:") {
+        Some(title) if title.contains('=') => return None,
+        Some(title) => title.trim(),
+        None if text.split(' ').next()?.trim_end_matches(':').contains(':') => return None,
+        None => text,
+    };
+    (!title.is_empty()).then_some(title)
 }
 
-/// Returns the host that is given, or else that of a URL or the name of a job.
+/// Two pasted URLs may parse as one. A second URL in the query, as in `/login?next=https://…`, is usual.
+fn refuse_two_urls(text: &str) -> Result<(), ServiceError> {
+    if SECOND_URL.is_match(text.trim()) {
+        return Err(ServiceError::invalid(
+            "this looks like two URLs; add each as a check of its own",
+        ));
+    }
+    Ok(())
+}
+
+/// Returns the host that is given, or else that of a URL or the title of a job. `text` is what `check` was made from.
 pub(super) fn host_of<'a>(
     host: Option<&'a str>,
+    text: &'a str,
     check: &'a AnyCheck,
 ) -> Result<&'a str, ServiceError> {
     let missing = || ServiceError::invalid("a check that is not a URL needs a host");
-    check_name(host.or_else(|| check.own_name()).ok_or_else(missing)?)
+    let title = check.job().and_then(|_| job_title(text));
+    check_name(host.or(title).or_else(|| check.own_name()).ok_or_else(missing)?)
 }
 
 fn parse(text: &str) -> Result<AnyCheck, ServiceError> {
     text.parse().map_err(ServiceError::invalid)
+}
+
+static SECOND_URL: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"(?i)^[^?\s]*[^?\s/]https?://|^https?://[^/?\s]+/https?://|[\s,;]https?://")
+        .expect("it is a valid pattern")
+});
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn two_urls_are_refused_however_they_are_joined() {
+        for between in ["", "/", " ", ",", "/, ", ";", "\r\n", "/?a=1,", "/health"] {
+            assert!(
+                refuse_two_urls(&format!("https://a.test{between}https://b.test")).is_err(),
+                "{between:?}"
+            );
+        }
+        for one in [
+            "https://a.test/login?next=https://b.test",
+            "https://a.test/web/2030/https://b.test",
+            " http://a.test text=http://b",
+        ] {
+            assert!(refuse_two_urls(one).is_ok(), "{one}");
+        }
+    }
+
+    #[test]
+    fn each_title_of_a_job_has_a_valid_name_of_its_own() {
+        let titles = [
+            "backup",
+            "Nightly backup",
+            "Nightly  backup",
+            "Sicherung: b\u{fc}ro",
+            "\u{5907}",
+            "\u{4efd}",
+            &"a ".repeat(99),
+        ];
+        let names = titles.map(JobSpec::name_for);
+        assert_eq!(names[..2], ["backup", "Nightly-backup"]);
+        assert!(titles.iter().all(|title| job_title(title) == Some(title.trim())));
+        assert!(names.iter().all(|name| JobSpec::named(name).is_some()), "{names:?}");
+        assert_eq!(std::collections::BTreeSet::from_iter(&names).len(), titles.len());
+    }
 }

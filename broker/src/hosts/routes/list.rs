@@ -70,6 +70,9 @@ struct TargetDetails {
     address: String,
     group: String,
     tags: Vec<String>,
+    note: String,
+    /// An http or https URL, or empty.
+    link: String,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -181,11 +184,14 @@ fn target_and_checks(
     target: Option<&TargetRecord>,
     name: &str,
 ) -> ListedMachine {
+    let note = machines.notes.get(name).cloned().unwrap_or_default();
     let target = target.map(|target| TargetDetails {
         source: target.source.clone(),
         address: target.address.clone(),
         group: target.group.clone(),
         tags: target.tags.clone(),
+        note: note.note.unwrap_or_default(),
+        link: note.link.unwrap_or_default(),
     });
     let checks = machines
         .checks
@@ -238,6 +244,7 @@ mod tests {
             addresses: BTreeMap::new(),
             hosts: vec![host(1, "a", 99_000), host(2, "b", 50_000), host(3, "c", 99_000)],
             targets: vec![target("a", 0), target("b", 60_000), target("c", 60_000), target("d", 0)],
+            notes: BTreeMap::new(),
             enrolled: vec![HostId(9)],
             checks: [("d".to_owned(), checks.to_vec())].into(),
             strikes_max: 3,

@@ -134,18 +134,17 @@ fn add_machine(
     author: MachineAuthor,
 ) -> Result<PlainText, ServiceError> {
     let checks = checks.iter().map(|check| parse_check(call, check)).collect::<Result<_, _>>()?;
-    let address = machine.address.clone().unwrap_or_default();
-    if !address.is_empty() && !is_address_or_name(&address) {
-        return Err(ServiceError::invalid(format!(
-            "--address {address:?} is neither an IP address nor a name"
-        )));
-    }
+    let mut address = parse_address(machine.address.as_deref().unwrap_or_default())?;
 
     let asked = check_name(machine.host.as_deref().unwrap_or_default())?;
     let name = match call.services.machines.resolve_name(asked)? {
         Some(name) => name,
         // Without an address, a new machine has to be reachable by its name.
         None if is_name(asked) || !address.is_empty() => asked.to_owned(),
+        None if let Ok(ascii) = parse_address(asked) => {
+            address = ascii;
+            asked.to_owned()
+        }
         None => {
             return Err(ServiceError::invalid(format!(
                 "no host is called {asked:?}, and the name does not resolve: pass --address too"
@@ -153,11 +152,8 @@ fn add_machine(
         }
     };
 
-    // Tags are brought into one form, so that equal descriptions make equal records.
     let group = parse_tag(machine.group.as_deref().unwrap_or_default())?;
-    let mut tags = machine.tag.iter().map(|tag| parse_tag(tag)).collect::<Result<Vec<_>, _>>()?;
-    tags.sort();
-    tags.dedup();
+    let tags = parse_tags(&machine.tag)?;
 
     let answer = format!("{name} is known.");
     let described = TargetRecord { name, address, tags, group, checks, ..TargetRecord::default() };
@@ -171,7 +167,12 @@ pub(crate) fn remove(
     call: &ServiceCall<'_, HostServices>,
     Form(form): Form<MachineName>,
 ) -> Result<PlainText, ServiceError> {
-    Ok(PlainText(call.services.machines.remove(check_name(&form.host)?)?))
+    let machines = &call.services.machines;
+    let asked = check_name(&form.host)?;
+    let name = machines.resolve_name(asked)?;
+    let answer = machines.remove(asked)?;
+    name.map(|name| machines.remove_note(&name)).transpose()?;
+    Ok(PlainText(answer))
 }
 
 pub(crate) fn revoke(
@@ -260,14 +261,38 @@ pub(super) fn is_address_or_name(text: &str) -> bool {
     text.parse::<IpAddr>().is_ok() || is_name(text) && !is_number && !text.contains(':')
 }
 
-/// Checks the name of a tag or a group.
-fn parse_tag(text: &str) -> Result<String, ServiceError> {
-    if text.is_empty() || is_name(text) {
-        return Ok(text.to_owned());
+/// Returns an address as it is stored. A name such as `büro-pc` gets the form that it has in DNS.
+pub(super) fn parse_address(text: &str) -> Result<String, ServiceError> {
+    let address = match url::Host::parse(text) {
+        Ok(url::Host::Domain(ascii)) if !text.is_ascii() => ascii,
+        _ => text.to_owned(),
+    };
+    if !address.is_empty() && !is_address_or_name(&address) {
+        return Err(ServiceError::invalid(format!(
+            "--address {text:?} is neither an IP address nor a name"
+        )));
     }
-    Err(ServiceError::invalid(format!(
-        "{text:?} is not a valid tag or group: expected letters, digits and -_.:"
-    )))
+    Ok(address)
+}
+
+/// Brings tags into one form, so that equal descriptions make equal records.
+pub(super) fn parse_tags(texts: &[String]) -> Result<Vec<String>, ServiceError> {
+    let mut tags = texts.iter().map(|tag| parse_tag(tag)).collect::<Result<Vec<_>, _>>()?;
+    tags.retain(|tag| !tag.is_empty());
+    tags.sort();
+    tags.dedup();
+    Ok(tags)
+}
+
+/// Checks a tag or a group. A label lists a machine's tags with commas.
+pub(super) fn parse_tag(text: &str) -> Result<String, ServiceError> {
+    let text = text.trim();
+    if text.len() > NAME_BYTES_MAX || text.contains(',') || foreign::line(text) != text {
+        return Err(ServiceError::invalid(format!(
+            "{text:?} is not a valid tag or group: expected one line of up to {NAME_BYTES_MAX} bytes, without a comma"
+        )));
+    }
+    Ok(text.to_owned())
 }
 
 /// Returns the one form in which a check is stored.

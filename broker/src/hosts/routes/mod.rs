@@ -5,6 +5,7 @@ mod check_series;
 mod checks;
 pub(crate) mod history;
 pub(crate) mod list;
+mod machine_details;
 pub(crate) mod machines;
 mod reusable_tokens;
 pub(crate) mod table;

@@ -1,7 +1,9 @@
 //! This feature's routes, in the order of the documentation.
 
 use super::audit_subjects::{CHECKED_HOST, HOST};
-use super::{check_series, checks, history, list, machines, reusable_tokens, tokens};
+use super::{
+    check_series, checks, history, list, machine_details, machines, reusable_tokens, tokens,
+};
 use crate::hosts::HostServices;
 use crate::http::handler::{ServiceHandler, route};
 use crate::http::route_entry::RouteAccess::{Administer, Anybody, Operate, Owner, Read};
@@ -24,6 +26,9 @@ pub(crate) fn routes() -> Vec<RouteEntry<ServiceHandler<HostServices>>> {
             .audit(Described { if_unwritten: "the machine was registered, but the audit log could not be written" }),
         route(LaxPost, "/api/strobe/v1/hosts/add", Operate, Refused, machines::add)
             .summary("Adds or updates a machine.")
+            .audit_change(HOST),
+        route(Post, "/api/strobe/v1/hosts/set", Operate, Refused, machine_details::set)
+            .summary("Changes the named details of a machine, and keeps all others.")
             .audit_change(HOST),
         route(LaxPost, "/api/strobe/v1/hosts/remove", Operate, Refused, machines::remove)
             .summary("Removes a machine.")

@@ -24,7 +24,7 @@ pub(super) fn run_worker(
         let Ok(job) = next else { return };
 
         let started_at = monotonic();
-        let result = run_check(&job, config);
+        let result = run_check(&job, service.address_in_place_of(&job.address), config);
         let seconds = monotonic().saturating_duration_since(started_at).as_secs_f64();
         let redirect = result.as_ref().ok().copied().flatten();
         let outcome = CheckOutcome { job, at_ms: wall_ms(), seconds, result: result.map(drop) };
@@ -35,15 +35,19 @@ pub(super) fn run_worker(
 }
 
 /// Tries the check at each address of the machine, until it succeeds at one. Returns the status of a redirect.
-fn run_check(job: &CheckJob, config: &HostChecksConfig) -> Result<Option<u16>, String> {
-    let mut addresses: Vec<IpAddr> = match job.address.parse() {
-        Ok(address) => vec![address],
-        Err(_) => {
+fn run_check(
+    job: &CheckJob,
+    agent_address: Option<IpAddr>,
+    config: &HostChecksConfig,
+) -> Result<Option<u16>, String> {
+    let mut addresses: Vec<IpAddr> =
+        if let Some(address) = job.address.parse().ok().or(agent_address) {
+            vec![address]
+        } else {
             // The resolver wants a port, though only the addresses are used.
             let found = addresses(&format!("{}:0", job.address)).map_err(|why| why.to_string())?;
             found.iter().map(SocketAddr::ip).collect()
-        }
-    };
+        };
 
     // All attempts together get the time of one check.
     let deadline = monotonic() + config.patience;

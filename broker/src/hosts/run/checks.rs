@@ -10,6 +10,7 @@
 //! With nothing to check, the loop wakes once in [`IDLE_REFRESH_EVERY`], and none of the other threads exists. The
 //! loop also learns the names of other brokers' hosts.
 
+use super::agent_addresses::AgentAddressWatch;
 use super::check_worker::run_worker;
 use super::discovery::discover;
 use super::probes::ProbeRunner;
@@ -46,6 +47,7 @@ struct CheckLoop {
     /// Decides what is due. It does no I/O itself.
     checks: HostChecks,
     probes: ProbeRunner,
+    agent_addresses: AgentAddressWatch,
     job_watch: JobWatch,
     dashboard_watch: DashboardWatch,
     job_service: Arc<JobService>,
@@ -86,6 +88,7 @@ pub(crate) fn start(
         stopping: parts.threads.stop_flag(),
         checks: HostChecks::new(parts.config.lookout.clone(), 0),
         probes: ProbeRunner::new(&parts.config, Arc::clone(&services.checks))?,
+        agent_addresses: AgentAddressWatch::new(services),
         job_watch: JobWatch::default(),
         dashboard_watch: DashboardWatch::default(),
         job_service: Arc::clone(&services.jobs),
@@ -192,6 +195,7 @@ impl CheckLoop {
         self.follow_hosts(mark);
         self.dashboard_watch.turn(&self.job_service, is_leader, wall_ms());
         if self.targets_mark.is_some() {
+            self.agent_addresses.turn(monotonic());
             let mut samples = self.job_watch.turn(&self.job_service, wall_ms());
             samples.extend(self.info_series.take_samples(wall_ms()));
             if !samples.is_empty() {
@@ -250,6 +254,7 @@ impl CheckLoop {
             Ok(mut targets) => {
                 self.job_watch.set_targets(&targets);
                 targets.iter_mut().for_each(keep_what_runs);
+                self.agent_addresses.set_targets(&targets, !self.for_all.is_empty());
                 self.targets_mark = mark;
                 self.has_targets = !targets.is_empty();
                 self.probes.schedule.set_targets(&targets, self.now_ms(), wall_ms());

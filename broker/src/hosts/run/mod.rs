@@ -1,5 +1,6 @@
 //! The threads that discover and check machines, and record whether hosts are up.
 
+mod agent_addresses;
 mod check_worker;
 pub(crate) mod checks;
 pub(crate) mod discovery;

@@ -77,7 +77,8 @@ impl ProbeRunner {
         let service = Arc::clone(&self.service);
         let thread = std::thread::Builder::new().name("strobe-probe".to_owned());
         let started = thread.stack_size(STACK_BYTES).spawn(move || {
-            let result = Box::new(job.run(&credentials));
+            let addressed = job.with_found_address(|name| service.address_in_place_of(name));
+            let result = Box::new(addressed.as_ref().unwrap_or(&job).run(&credentials));
             service.send(CheckMessage::Probed(job, result));
         });
         started.map(drop)

@@ -19,6 +19,8 @@ pub mod deletions;
 pub mod documents;
 #[doc(hidden)]
 pub mod grants;
+#[doc(hidden)]
+pub mod host_notes;
 pub mod hosts;
 #[doc(hidden)]
 pub mod job_runs;
@@ -70,6 +72,7 @@ const KINDS: &[AgreedKind] = &[
     deletions::ENTRY,
     grants::ENTRY,
     job_runs::ENTRY,
+    host_notes::ENTRY,
 ];
 
 // Two kinds with one number would get each other's commands and overwrite each other's records.

@@ -224,7 +224,12 @@ export interface ApiRoutes {
   "POST /api/strobe/v1/channels/add": {
     params: {};
     body: NewChannel;
-    response: ReceiverName;
+    response: SavedChannel;
+  };
+  "GET /api/strobe/v1/channels/added": {
+    params: {};
+    body: never;
+    response: AddedChannelList;
   };
   "GET /api/strobe/v1/channels/export": {
     params: {};
@@ -574,6 +579,40 @@ export interface ApiRoutes {
     body: never;
     response: unknown;
   };
+  "POST /api/strobe/v1/hosts/set": {
+    params: {
+      /**
+       * A tag to add.
+       */
+      add_tag?: string[];
+      /**
+       * Its IP address or DNS name. An empty value removes it.
+       */
+      address?: string;
+      /**
+       * Its group. An empty value removes it.
+       */
+      group?: string;
+      /**
+       * The machine's name, or its host id.
+       */
+      host: string;
+      /**
+       * An http or https URL. An empty value removes it.
+       */
+      link?: string;
+      /**
+       * A note of up to 1 KiB. An empty value removes it.
+       */
+      note?: string;
+      /**
+       * A tag to remove.
+       */
+      remove_tag?: string[];
+    };
+    body: never;
+    response: unknown;
+  };
   "GET /api/strobe/v1/http2-attempt": {
     params: {};
     body: never;
@@ -620,6 +659,16 @@ export interface ApiRoutes {
     params: {};
     body: never;
     response: LiveGrant;
+  };
+  "POST /api/strobe/v1/local-sign-in": {
+    params: {
+      /**
+       * The token in the link.
+       */
+      token: string;
+    };
+    body: never;
+    response: LocalCredential;
   };
   "GET /api/strobe/v1/logs/compact": {
     params: {
@@ -995,7 +1044,7 @@ export interface ApiRoutes {
       /**
        * Label matchers, such as `severity=critical`. All must match.
        */
-      filter: string[];
+      filter?: string[];
       /**
        * The silence to edit.
        */
@@ -1008,6 +1057,14 @@ export interface ApiRoutes {
        * When it starts. Default: now.
        */
       starts_ms?: number;
+      /**
+       * If it selects hosts, mute their local exporters too.
+       */
+      with_exporters?: "1";
+      /**
+       * The name of an alert, or else of a host. It takes the place of a filter `alertname=WORD`.
+       */
+      word?: string[];
       /**
        * The time zone of `repeat`. Default: UTC.
        */
@@ -1348,6 +1405,10 @@ export interface RuleChart {
 }
 export interface AckCount {
   acknowledged: number;
+  /**
+   * Present if the change is in force, but a restart would lose it.
+   */
+  warning?: string | null;
 }
 export interface AlertHistory {
   entries: AlertHistoryEntry[];
@@ -1457,6 +1518,10 @@ export interface HostAlertCounts {
 }
 export interface UnackCount {
   unacknowledged: number;
+  /**
+   * Present if the change is in force, but a restart would lose it.
+   */
+  warning?: string | null;
 }
 /**
  * The state of a broker's archive.
@@ -1809,14 +1874,40 @@ export interface NewChannel {
   kind: string;
   name: string;
   /**
+   * Replace the added channel of this name. A secret setting that is left out keeps its value.
+   */
+  replace?: boolean;
+  /**
    * The address and credentials, under their names in an alertmanager.yml.
    */
   settings: {
     [k: string]: string;
   };
 }
-export interface ReceiverName {
+export interface SavedChannel {
   name: string;
+  /**
+   * What may not be meant, such as an unknown host in the filter.
+   */
+  warnings: string[];
+}
+export interface AddedChannelList {
+  channels: ChannelDescription[];
+}
+/**
+ * An added channel, without its secrets.
+ */
+export interface ChannelDescription {
+  filter: string[];
+  kind: string;
+  name: string;
+  /**
+   * The names of the settings that have a value, which is hidden.
+   */
+  secrets: string[];
+  settings: {
+    [k: string]: string;
+  };
 }
 export interface ExportedChannels {
   /**
@@ -1827,6 +1918,9 @@ export interface ExportedChannels {
 export interface DeliveryLog {
   entries: ListedDelivery[];
   total: number;
+}
+export interface ReceiverName {
+  name: string;
 }
 export interface ChannelTestResult {
   answer: string;
@@ -2488,6 +2582,11 @@ export interface ListedMachine {
   };
   last_seen_ms?: number;
   /**
+   * An http or https URL, or empty.
+   */
+  link?: string;
+  note?: string;
+  /**
    * The IP address from which its agent last connected; missing if no running broker has seen it.
    */
   remote_address?: string | null;
@@ -2560,6 +2659,12 @@ export interface EmptyObject {}
 export interface LiveGrant {
   identity: string | null;
   only: string | null;
+}
+export interface LocalCredential {
+  /**
+   * A bearer token. It ends when the broker stops, or after 30 days.
+   */
+  credential: string;
 }
 /**
  * The state of a compaction.
@@ -3185,6 +3290,10 @@ export interface ListedSilence {
   alerts: number;
   by: string;
   comment: string;
+  /**
+   * Whether it also mutes the local exporters of its hosts.
+   */
+  covers_exporters: boolean;
   ends_ms: number;
   id: string;
   matchers: string[];
@@ -3203,6 +3312,10 @@ export interface SavedSilence {
   alerts: number;
   by: string;
   comment: string;
+  /**
+   * Whether it also mutes the local exporters of its hosts.
+   */
+  covers_exporters: boolean;
   ends_ms: number;
   /**
    * If it selects hosts but not their local exporters: the matchers of a second silence, which would.
@@ -3216,6 +3329,10 @@ export interface SavedSilence {
   repeat: string | null;
   starts_ms: number;
   state: "active" | "pending" | "expired";
+  /**
+   * Present if a word names nothing that is known, or if a restart would lose the change.
+   */
+  warning?: string | null;
   zone: string | null;
 }
 export interface SilenceId {
@@ -3426,6 +3543,10 @@ export interface UserCertificate {
  */
 export interface RequesterDescription {
   address: string | null;
+  /**
+   * `null` unless the requester is an administrator, or could use a local link.
+   */
+  command: OperatorCommand | null;
   has_authorization: boolean;
   has_cookie: boolean;
   has_password: boolean;
@@ -3442,9 +3563,22 @@ export interface RequesterDescription {
   session: string | null;
   sign_in: SignInStatus;
   /**
-   * The credential that was accepted: `key`, `session`, `certificate` or `proxy`.
+   * The credential that was accepted: `key`, `session`, `certificate`, `proxy` or `link`.
    */
   via: string | null;
+}
+/**
+ * How to call `strobe` on the broker's machine. Both parts are quoted for a shell.
+ */
+export interface OperatorCommand {
+  /**
+   * What selects this broker, such as `--dir /srv/strobe`. It is empty for the default directory.
+   */
+  flags: string;
+  /**
+   * `strobe`, or its path if it is not on the PATH.
+   */
+  program: string;
 }
 export interface RequesterRights {
   administer: boolean;
@@ -3455,6 +3589,10 @@ export interface RequesterRights {
   write: boolean;
 }
 export interface SignInStatus {
+  /**
+   * Whether a link from `strobe user link --browser` would work for this client.
+   */
+  has_local_link: boolean;
   /**
    * Whether there is no administrator yet.
    */

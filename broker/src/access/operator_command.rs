@@ -1,0 +1,63 @@
+//! How the `strobe` command is called on this broker's machine, for the commands that pages and messages print.
+
+use crate::settings::config::state_dir;
+use schemars::JsonSchema;
+use serde::Serialize;
+use std::path::{Path, PathBuf};
+
+/// How to call `strobe` on the broker's machine. Both parts are quoted for a shell.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub(crate) struct OperatorCommand {
+    /// `strobe`, or its path if it is not on the PATH.
+    program: String,
+    /// What selects this broker, such as `--dir /srv/strobe`. It is empty for the default directory.
+    flags: String,
+}
+
+impl OperatorCommand {
+    /// `dir` is the broker's state directory.
+    pub(super) fn find(dir: &Path) -> Self {
+        let program = program_off_path();
+        let program = program.map_or_else(|| PROGRAM.to_owned(), |path| quoted_path(&path));
+
+        let home = std::env::var_os("HOME").map(PathBuf::from);
+        let default_dir = state_dir("auto", home.as_deref(), nix::unistd::geteuid().is_root());
+        let flags = match default_dir.is_ok_and(|default_dir| default_dir == dir) {
+            true => String::new(),
+            false => format!("--dir {}", quoted_path(dir)),
+        };
+        Self { program, flags }
+    }
+}
+
+/// Returns the `strobe` beside this program, unless that is the one which the PATH finds.
+fn program_off_path() -> Option<PathBuf> {
+    let beside = std::env::current_exe().ok()?.with_file_name(PROGRAM).canonicalize().ok()?;
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let found = std::env::split_paths(&path).find_map(|dir| dir.join(PROGRAM).canonicalize().ok());
+    (found.as_ref() != Some(&beside)).then_some(beside)
+}
+
+/// Returns a path as a word for a shell in any working directory.
+pub(crate) fn quoted_path(path: &Path) -> String {
+    let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+    let text = absolute.to_string_lossy();
+    match text.chars().all(|char| char.is_alphanumeric() || "/._-+".contains(char)) {
+        true => text.into_owned(),
+        false => format!("'{}'", text.replace('\'', r"'\''")),
+    }
+}
+
+const PROGRAM: &str = "strobe";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn another_state_directory_is_named_as_one_word() {
+        let flags = |dir: &str| OperatorCommand::find(Path::new(dir)).flags;
+        assert_eq!(flags("/srv/strobe"), "--dir /srv/strobe");
+        assert_eq!(flags("/srv/ann's $x"), r"--dir '/srv/ann'\''s $x'");
+    }
+}

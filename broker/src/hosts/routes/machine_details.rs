@@ -1,0 +1,79 @@
+//! `strobe hosts set`, and the form on a host's page.
+
+use super::machines::{check_name, parse_address, parse_tag, parse_tags};
+use crate::hosts::HostServices;
+use crate::hosts::machine_edit_service::MachineEdit;
+use crate::hosts::machine_service::unknown_machine;
+use crate::http::body::{Form, PlainText};
+use crate::http::call::ServiceCall;
+use crate::http::error::{ServiceError, bad_value};
+use schemars::JsonSchema;
+use serde::Deserialize;
+use strobe_cluster::kinds::host_notes::TEXT_BYTES_MAX;
+use url::Url;
+
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct MachineDetails {
+    /// The machine's name, or its host id.
+    host: String,
+    /// Its IP address or DNS name. An empty value removes it.
+    address: Option<String>,
+    /// Its group. An empty value removes it.
+    group: Option<String>,
+    /// A tag to add.
+    #[serde(default)]
+    add_tag: Vec<String>,
+    /// A tag to remove.
+    #[serde(default)]
+    remove_tag: Vec<String>,
+    /// A note of up to 1 KiB. An empty value removes it.
+    note: Option<String>,
+    /// An http or https URL. An empty value removes it.
+    link: Option<String>,
+}
+
+pub(crate) fn set(
+    call: &ServiceCall<'_, HostServices>,
+    Form(form): Form<MachineDetails>,
+) -> Result<PlainText, ServiceError> {
+    // The form decodes an empty value like a missing one.
+    let parsed =
+        |name: &str, value: Option<String>, parse: fn(&str) -> Result<String, ServiceError>| {
+            let given = value.or_else(|| call.form.all(name).next().map(str::to_owned));
+            given.map(|text| parse(text.trim())).transpose()
+        };
+    let edit = MachineEdit {
+        address: parsed("address", form.address, parse_address)?,
+        group: parsed("group", form.group, parse_tag)?,
+        added_tags: parse_tags(&form.add_tag)?,
+        removed_tags: form.remove_tag.iter().map(|tag| tag.trim().to_owned()).collect(),
+        note: parsed("note", form.note, parse_note)?,
+        link: parsed("link", form.link, parse_link)?,
+    };
+
+    let asked = check_name(&form.host)?;
+    let machines = &call.services.machines;
+    let name = machines.resolve_name(asked)?.ok_or_else(|| unknown_machine(asked))?;
+    machines.set_details(&name, &edit)?;
+    Ok(PlainText(format!("Saved {name}.")))
+}
+
+fn parse_note(text: &str) -> Result<String, ServiceError> {
+    if text.len() > TEXT_BYTES_MAX {
+        return Err(ServiceError::invalid(format!("a note has at most {TEXT_BYTES_MAX} bytes")));
+    }
+    Ok(text.replace("\r\n", "\n"))
+}
+
+fn parse_link(text: &str) -> Result<String, ServiceError> {
+    if text.is_empty() {
+        return Ok(String::new());
+    }
+
+    // Other schemes, such as `javascript:`, would act in the reader's browser.
+    let url = Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
+    let link = url.map(String::from).filter(|link| link.len() <= TEXT_BYTES_MAX);
+    link.ok_or_else(|| {
+        bad_value("link", text, "a URL of up to 1 KiB that begins with http:// or https://")
+    })
+}
