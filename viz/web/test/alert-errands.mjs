@@ -96,10 +96,10 @@ async function screens(page, name) {
   }
 }
 
-/** Saves the rule so that it fires at once. With seconds of data, the noise check may ask for confirmation. */
-async function saveRule(page, name) {
+/** Saves the rule so that it fires at once, or after `pending`. With seconds of data, the noise check may ask for confirmation. */
+async function saveRule(page, name, pending = "") {
   await page.getByText("More options").click();
-  await fill(page, { Name: name, "Pending period": "", "Evaluation interval": "1s" });
+  await fill(page, { Name: name, "Pending period": pending, "Evaluation interval": "1s" });
   await press(page, "Save rule");
   const anyway = page.getByRole("button", { name: "Save anyway" });
   await anyway.or(page.locator(".rule").first()).waitFor();
@@ -145,6 +145,27 @@ test("Telegram and an own ntfy server get only their alerts, beside an alertmana
     assert.doesNotMatch(await page.locator("pre", { hasText: "telegram_configs" }).textContent(), /hidden/);
     await screens(page, "export");
   }));
+
+test("an edited channel keeps its secret, and an unknown host in its filter is warned of", () =>
+  visit(
+    "#/alerts/channels",
+    async (page) => {
+      await press(page, "Edit phone");
+      assert.equal(await field(page, "Bot token").inputValue(), "");
+      assert.equal(await field(page, "Chat ID").inputValue(), "-1001");
+      await fill(page, { "Chat ID": "-2002", "Only these hosts or labels (optional)": "büro-pc" });
+      await checkAccessibility(page, "dialog");
+      await screens(page, "edit-channel");
+      await press(page, "Save");
+      await page.getByRole("dialog", { name: "Saved with a warning" }).getByText("büro-pc").waitFor();
+      await confirm(page, "Close");
+
+      const row = page.locator(".entry", { hasText: "severity is critical and instance is büro-pc" });
+      await press(row, "Send a test");
+      assert.equal((await arrives("/telegram", "-2002")).path, "/telegram/bot12:hidden/sendMessage");
+    },
+    { axe: true },
+  ));
 
 test("the broker accepts every setting of every kind that the form offers", async () => {
   const { CHANNEL_KINDS, initialValue, newChannel } = await load("pages/alerts/channels/kinds");
@@ -194,18 +215,53 @@ test("a weekly silence keeps its time zone, and an alert says until when it is m
     { timezoneId: "UTC", axe: true },
   ));
 
-test("the silence of a host covers its local exporters", async () => {
+test("the silence of a host covers its local exporters until it is expired, and an unknown word is warned of", async () => {
   const exporter = { instance: "127.0.0.1:9121", agent_host: "cache-1" };
-  await writeNow([[{ __name__: "up", ...exporter }, 1]]);
+  await writeNow([exporter, { instance: "cache-1" }].map((labels) => [{ __name__: "up", ...labels }, 1]));
+  await fire({ alertname: "CacheFull", ...exporter });
+  const silencesOfExporter = async () =>
+    (await api.get("alerts?filter=alertname=CacheFull")).groups[0].alerts[0].silenced_by;
+
   await visit("#/alerts/silences", async (page) => {
     await press(page, "New silence");
     await fill(page, { Matchers: "cache-1", Reason: "more memory" });
     await confirm(page, "Silence");
-    await page.getByText("A second silence covers local exporters.").last().waitFor();
+    const rows = page.locator(".entry", { hasText: "more memory" });
+    await rows.getByText("Also covers local exporters").waitFor();
+    assert.deepEqual(await rows.locator("code").allTextContents(), ['instance="cache-1"']);
+    await until("the exporter is silenced", async () => (await silencesOfExporter()).length === 1);
+
+    await press(rows, "Expire");
+    await confirm(page, "Expire silence");
+    await until("the exporter is not silenced", async () => (await silencesOfExporter()).length === 0);
+
+    await press(page, "New silence");
+    await fill(page, { Matchers: "cahce-1", Reason: "typo" });
+    await press(page.getByRole("dialog"), "Silence");
+    await page.getByRole("dialog", { name: "Saved with a warning" }).getByText("cahce-1").waitFor();
+    await screens(page, "silence-warning");
   });
-  const added = (await api.get("silences")).silences.filter(({ comment }) => comment === "more memory");
-  assert.deepEqual(added.flatMap(({ matchers }) => matchers).sort(), ['agent_host="cache-1"', 'instance="cache-1"']);
 });
+
+test("rules whose names differ only in a sign are both saved, from values as people type them", () =>
+  visit("#/alerts/rules", async (page) => {
+    for (const [name, side] of Object.entries({ "Disk > 80%": "above", "Disk < 80%": "below" })) {
+      await follow(page, "New rule");
+      await field(page, "Fires when").selectOption(side);
+      await page.getByRole("textbox", { name: "Threshold", exact: true }).fill("80%");
+      await saveRule(page, name, "1 day");
+      await page
+        .locator(".rule", { hasText: `${name}warning · for 1 d` })
+        .getByText(`${side} 80 %`)
+        .waitFor();
+    }
+    await sees(page, "Disk > 80%");
+    assert.equal(await page.locator("main").getByText(".yml").count(), 0);
+
+    await press(page, "Disk < 80%");
+    await follow(page, "Edit");
+    assert.equal(await field(page, "Pending period").inputValue(), "1d");
+  }));
 
 test("a disk rule leaves out a host and a mount, and a filter that matches nothing says so", async () => {
   const mounts = HOSTS.flatMap((instance) =>

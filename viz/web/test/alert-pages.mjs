@@ -110,7 +110,7 @@ test("an alert shows its chart and threshold, and leads to its runbook and its r
 
 test("the fleet and the host show the alert, without the alert pages' code", () =>
   visit("#/", async (page) => {
-    await page.locator(".fleet .tag", { hasText: /\d alert/ }).waitFor();
+    await page.locator(".host-card .tag", { hasText: /\d alert/ }).waitFor();
     await page.locator("#alert-count", { hasText: /\d/ }).waitFor();
     await follow(page, HOST);
     await sees(page, `${HOST} has memory`);
@@ -470,7 +470,7 @@ test("a bare Strobe explains its empty pages, offers no change it refuses, and i
       for (const [tab, words] of Object.entries({
         History: "No alert has fired yet",
         Rules: "No rules yet",
-        Channels: "strobe alerts apply",
+        Channels: "alerts apply",
         Active: "No alerts are firing",
       })) {
         await follow(page, tab);

@@ -116,6 +116,8 @@ test("a rule of each kind comes out of the form as it went in", () => {
     { anomaly: { where: { host: "hypervisor" } } },
     { stopped: { service: "nginx", hosts: ["a", "b"] } },
     { anomaly: {} },
+    { threshold: { ...threshold, where: { instance: "rack 1, left" } }, except_hosts: ["a,b", "🔥"] },
+    { expr: "up", labels: { team: 'a, b="c"' } },
     { anomaly: { metric: "m", held_for: "5m", series: 2, by: "site", share: 0.5 } },
     { combination: { any: [{ threshold }, { expr: "up" }], none: [{ firing: "Y" }], per: ["site", "rack"] } },
     { expr: "up == 0\n", for: "1m", labels: { severity: "page", team: "a" }, annotations: { summary: "s" } },
@@ -128,7 +130,7 @@ test("the form refuses a rule of which it would lose something", () => {
   const rules = [
     { record: "x", expr: "up" },
     { alert: "X", expr: "up", annotations: { dashboard: "d" } },
-    { alert: "X", expr: "up", labels: { team: "a, b=c" } },
+    { alert: "X", expr: "up", labels: { "a.b": "c" } },
     { alert: "X", combination: { all: [{ combination: { any: [{ expr: "up" }] } }] } },
   ];
   for (const rule of rules) assert.equal(drafts.draftOf(rule), null);
@@ -149,6 +151,41 @@ test("what is mistyped in the form is named, not guessed", () => {
   }
 });
 
+test("a percent sign is a unit in a threshold, and hundredths in a share", () => {
+  const draft = drafts.blankDraft();
+  Object.assign(draft.condition, { limit: "80%", endsAt: " 75 % ", share: "30%" });
+  assert.equal(drafts.writtenRule(draft).threshold.above, 80);
+  assert.equal(drafts.writtenRule(draft).threshold.ends_at, 75);
+  draft.condition.kind = "anomaly";
+  assert.equal(drafts.writtenRule(draft).anomaly.share, 0.3);
+});
+
+test("a silence's bare words go to the broker, and a known host may have a comma", async () => {
+  const { parseSelection } = await load("pages/alerts/silences/selection");
+  assert.deepEqual(parseSelection('Disk > 80%\nrack 1, left, büro-pc\n"a=b"\n!db-1\nteam=shop', ["rack 1, left"]), {
+    filter: ["team=shop", 'instance!="db-1"'],
+    word: ["Disk > 80%", "rack 1, left", "büro-pc", "a=b"],
+  });
+});
+
+test("an edit of a channel keeps what the form does not show", async () => {
+  const { draftOfChannel, editedChannel } = await load("pages/alerts/channels/edit");
+  const filter = ['severity=~"critical|warning"', 'team="shop"'];
+  const stored = {
+    name: "a",
+    kind: "ntfy",
+    settings: { topic: "t", priority: "5" },
+    secrets: ["bearer_token"],
+    filter,
+  };
+  const draft = draftOfChannel(stored);
+  const edited = (changes) => editedChannel(stored, { draft, typed: stored.settings, removed: [], ...changes });
+
+  assert.deepEqual(edited({}), { name: "a", kind: "ntfy", settings: stored.settings, filter });
+  assert.equal(edited({ removed: ["bearer_token"] }).settings.bearer_token, "");
+  assert.deepEqual(edited({ draft: { ...draft, labels: "db-1" } }).filter, [filter[0], 'instance="db-1"']);
+});
+
 test("a label filter takes bare hosts and every operator", () => {
   const where = (typed, more) => {
     const draft = drafts.blankDraft();
@@ -157,6 +194,8 @@ test("a label filter takes bare hosts and every operator", () => {
   };
   const cases = [
     ["web-1", { instance: "web-1" }],
+    ["büro-pc", { instance: "büro-pc" }],
+    ['🔥 db, "a,b"', ['instance=~"🔥 db|a,b"']],
     ["host=web-1", { instance: "web-1" }],
     ["web-1, web-2", ['instance=~"web-1|web-2"']],
     ["!web-1, host != 'web-2'", ['instance!="web-1"', 'instance!="web-2"']],

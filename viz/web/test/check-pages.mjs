@@ -1,7 +1,7 @@
 // The Checks page, against a real Strobe that checks sites on loopback.
 // With STROBE_SCREENS=FOLDER, it saves screenshots.
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { execFile, execFileSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -9,6 +9,7 @@ import { createServer } from "node:http";
 import { createServer as createTlsServer } from "node:https";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { promisify } from "node:util";
 import {
   BEFORE_SIGN_IN,
   confirm,
@@ -22,10 +23,12 @@ import {
   startGuardedStrobe,
 } from "./access-kit.mjs";
 import { checkAccessibility, launch, untilFitsWidth, visitPage } from "./browser-kit.mjs";
+import { notifyOfFailedSite } from "./first-notification.mjs";
 import { temporaryDir } from "./process-kit.mjs";
 import { startStrobe, until } from "./strobe-kit.mjs";
 
 const MARKUP = `<img src=x> "(a|b)\\`;
+const CURL_TOO_MANY_REDIRECTS = 47;
 const DAY_MS = 86_400_000;
 /** In this zone it is about noon, so that no test runs across midnight. The sign of `Etc` zones is reversed. */
 const HOURS_AFTER_NOON = new Date().getUTCHours() - 12;
@@ -36,6 +39,7 @@ let strobe;
 let plain;
 let secure;
 let secondHop;
+let firstNotification;
 
 before(async () => {
   const dir = temporaryDir();
@@ -57,10 +61,15 @@ before(async () => {
   await strobe.addUser("olga", "operator");
   await strobe.addUser("vera", "viewer");
   kit = await launch();
+
+  // It mostly waits for the default rule, so it runs beside the other tests. The last one reports its outcome.
+  firstNotification = notifyOfFailedSite(kit.browser, `http://${plain.address}/broken`);
+  firstNotification.catch(() => {});
 });
 
 after(async () => {
   await kit?.close();
+  await firstNotification?.catch(() => {});
   await strobe?.stop();
   plain?.stop();
   secure?.stop();
@@ -117,6 +126,30 @@ test("an operator adds, edits and removes checks", () =>
       await confirm(page, "Remove");
     }
     await sees(page, "No checks yet");
+  }));
+
+test("pasted sites become a check each, and a clone has the options of its original", () =>
+  visit("olga", "#/checks", async (page) => {
+    const dialog = page.getByRole("dialog");
+    const [a, b, c] = ["a", "b", "c"].map((path) => `http://${plain.address}/${path}`);
+    await press(page, "Add check");
+    await field(dialog, "URL").focus();
+    await page.keyboard.insertText(`${a}\n${b},${a}\n`);
+    await fill(dialog, { Interval: "1 day", Labels: 'team="shop"' });
+    await dialog.getByText("2 sites").waitFor();
+    await screenshot(page, "sites");
+    await confirm(page, "Add");
+
+    await press(page, `Clone ${b} of 127.0.0.1`);
+    await fill(dialog, { URL: `${b} ${c}` });
+    await confirm(page, "Add");
+    await page.locator(".toast", { hasText: "Added 1 check. Skipped 1 duplicate." }).waitFor();
+    const added = (await strobe.get("checks")).map(({ check, options }) => [check, options]).sort();
+    assert.deepEqual(
+      added,
+      [a, b, c].map((url) => [url, { interval: "1d", labels: "team=shop" }]),
+    );
+    for (const url of [a, b, c]) await strobe.command("checks", "remove", url);
   }));
 
 test("a viewer gets from the fleet's problems to states, recent results and uptime", async () => {
@@ -277,24 +310,31 @@ test("an operator adds a job, sees its URL once, and replaces it", () =>
 
     await press(page, "Add check");
     await field(dialog, "Kind").selectOption("job");
-    await fill(dialog, { Name: "backup", "Runs every": "1d", Labels: "team=db, env=prod" });
+    await fill(dialog, { Name: "Nightly backup", "Runs every": "1 day", Labels: "team=db, env=prod" });
     await checkLayouts(page, "job-form");
     await press(dialog, "Add");
     await sees(page, "shown only once");
     await checkLayouts(page, "job-url");
     const url = await takeUrl();
-    await row(page, "job:backup", "team=db", "waiting for the first run").getByRole("link").click();
+    await row(page, "job:Nightly-backup", "team=db", "waiting for the first run").getByRole("link").click();
     await card(page, "Summary", /every 1d · grace 1h.*never.*Next run due.*in (1 d|23 h)/).waitFor();
 
     await ping(`${url}/start`);
     await sees(page, "Running since");
-    await ping(`${url}/3`);
+    await fetch(`${url}/3`, { method: "POST", body: `dump failed:\n${MARKUP}` });
+    await card(page, "Last message", `dump failed: ${MARKUP}`).waitFor();
     await card(page, "Summary", /Down since.*exit code 3/).waitFor();
     await card(page, "Outages", /ongoing.*exit code 3/).waitFor();
 
-    await press(page, "Edit job:backup of backup");
+    await press(page, "Edit job:Nightly-backup of Nightly backup");
     await field(dialog, "Cron expression").check();
-    await fill(dialog, { Expression: "30 2 * * *", "Time zone": "Europe/Berlin" });
+    assert.equal(
+      await field(dialog, "Time zone").inputValue(),
+      await page.evaluate(() => Intl.DateTimeFormat().resolvedOptions().timeZone),
+    );
+    await field(dialog, "Time zone").selectOption("Europe/Berlin");
+    await fill(dialog, { Expression: "30 2 * * *" });
+    await screenshot(page, "cron-form");
     await confirm(page, "Save");
     assert.equal(await ping(url), 200);
     await card(page, "Summary", /^Up.*“30 2 \* \* \*” in Europe\/Berlin.*team=db/).waitFor();
@@ -305,6 +345,34 @@ test("an operator adds a job, sees its URL once, and replaces it", () =>
     assert.equal(await ping(await takeUrl()), 200);
     assert.equal(await ping(url), 404);
   }));
+
+test("a job's printed commands record a run with the default certificate, and fail on a redirect", async (t) => {
+  const own = await startStrobe({ args: ["--https", "always", "--no-agent", "--default-rules", "false"] });
+  t.after(own.stop);
+  const [path] = /#\/local-sign-in\S+/.exec(await own.command("user", "link", "--browser"));
+  const env = { PATH: process.env.PATH, HOME: temporaryDir() };
+  const run = (command) => promisify(execFile)("sh", ["-c", command], { env });
+
+  const act = async (page) => {
+    await page.waitForURL((url) => !url.hash.includes("local-sign-in"));
+    await page.goto(`${own.url}/#/checks`);
+    await press(page, "Add check");
+    await field(page, "Kind").selectOption("job");
+    await fill(page, { Name: "dump", "Runs every": "1d" });
+    await press(page, "Add");
+    const report = await page.getByText(/^curl /).textContent();
+    await checkLayouts(page, "job-certificate");
+    await run(await page.getByText(/^cat > /).textContent());
+
+    await assert.rejects(run(report.replace("https://", "http://")));
+    await assert.rejects(run(report.replace(/\S+$/, `http://${plain.address}/moved`)), {
+      code: CURL_TOO_MANY_REDIRECTS,
+    });
+    await run(report);
+    await row(page, "job:dump", "last run").waitFor();
+  };
+  await visitPage(kit.browser, path, act, { at: own.url, axe: true, ignoreHTTPSErrors: true });
+});
 
 test("of 1,000 checks, only those on the page are drawn and have their uptime queried", async () => {
   // The list is made up, since running as many checks would only load the machine. Its first URLs exceed one query.
@@ -343,7 +411,7 @@ test("of 1,000 checks, only those on the page are drawn and have their uptime qu
   await visit("olga", "#/checks", act, { prepare });
 });
 
-test("without sign-in, the dialogs give the commands that add and pause a check", async (t) => {
+test("without the link, the dialogs say how to get it, and give the commands that add and pause a check", async (t) => {
   const open = await startStrobe({});
   t.after(open.stop);
   const act = async (page) => {
@@ -363,18 +431,20 @@ test("without sign-in, the dialogs give the commands that add and pause a check"
       "--label=a=b",
       "--label=c=d",
     ];
-    await page.getByText(`strobe ${words.join(" ")}`, { exact: true }).waitFor();
-    assert.match(await open.command(...words), /^Saved/);
+    await page.getByRole("dialog").getByText("user link --browser").waitFor();
+    await checkLayouts(page, "needs-link");
+    assert.match(await runPrinted(page, words.join(" ")), /^Saved/);
     await confirm(page, "Close");
 
     await page.getByRole("button", { name: /^Pause / }).click();
-    const pause = await page.getByText(/^strobe checks pause/).textContent();
-    await open.command(...pause.split(" ").slice(1));
+    await runPrinted(page, "checks pause");
     await confirm(page, "Close");
     await row(page, "Paused").waitFor();
   };
   await visitPage(kit.browser, "#/checks", act, { at: open.url });
 });
+
+test("a new user gets from an empty state directory to a notification about a failed site", () => firstNotification);
 
 function visit(name, path, act, options) {
   const signedIn = async (page) => {
@@ -389,6 +459,12 @@ function visit(name, path, act, options) {
     tolerate,
     ...options,
   });
+}
+
+/** Runs the command on the page that has these words, as it is printed. Returns its output. */
+async function runPrinted(page, hasText) {
+  const command = await page.locator(".copyable pre", { hasText }).textContent();
+  return (await promisify(execFile)("sh", ["-c", command])).stdout;
 }
 
 /** The rows that have all of the texts. */

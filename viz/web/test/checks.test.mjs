@@ -5,11 +5,11 @@ import { load } from "./load.mjs";
 
 process.env.TZ = "Europe/Berlin";
 const { selectChecks, stateNote, timeLeftText, uptimeText, DAY_MS } = await load("pages/checks/listing");
-const { recentDays, rangesOf, totalShare } = await load("pages/checks/detail/uptime");
+const { previousMonth, recentDays, rangesOf, totalShare } = await load("pages/checks/detail/uptime");
 const { findOutages } = await load("pages/checks/detail/outages");
 const { cellSeconds } = await load("pages/checks/recent");
 const { loadDownSince } = await load("pages/checks/down-since");
-const { NEW_DRAFT, draftOf, findDuplicate, requestOf } = await load("pages/checks/draft");
+const { NEW_DRAFT, cloneDraft, draftOf, findDuplicate, requestOf, splitDraft } = await load("pages/checks/draft");
 
 const listed = (instance, check, more) => ({ instance, check, options: {}, labels: {}, state: "up", ...more });
 const request = (fields) => requestOf({ ...NEW_DRAFT, ...fields });
@@ -55,8 +55,10 @@ test("uptime weighs days by their samples, and is 100 % only without a failure",
 test("the form writes a check as the broker lists it", () => {
   for (const [fields, expected] of [
     [{ url: " Example.com " }, "example.com https://example.com/"],
-    [{ url: "localhost:8443/a b#top", name: "shop" }, "shop https://localhost:8443/a%20b"],
+    [{ url: "localhost:8443/a%20b#top", name: "shop" }, "shop https://localhost:8443/a%20b"],
     [{ url: "example.com/?next=http://a" }, "example.com https://example.com/?next=http://a"],
+    [{ url: "http://Büro-PC:8080" }, "büro-pc http://xn--bro-pc-3ya:8080/"],
+    [{ kind: "job", job: "Nightly backup", every: "1 day" }, "Nightly backup job:Nightly backup"],
     [{ url: "HTTP://[::1]:80" }, "::1 http://[::1]/"],
     [{ kind: "icmp", host: "a", port: "1" }, "a icmp"],
     [{ kind: "tls", host: "a", port: "0993" }, "a tls:993"],
@@ -72,6 +74,36 @@ test("the form refuses what is not a URL or a port", () => {
   for (const url of ["ftp://a/", "https:/a", "tcp:22", "https:443/", "a b", "https://"])
     assert.throws(() => request({ url }), /URL/, url);
   for (const port of ["0", "65536", "1/a"]) assert.throws(() => request({ kind: "tcp", port }), /65535/, port);
+});
+
+test("pasted sites are told apart, and one URL stays whole", () => {
+  const sites = (url) => splitDraft({ ...NEW_DRAFT, url }).map((draft) => requestOf(draft).check);
+  for (const url of [
+    "a.org b.org",
+    "a.org,b.org,",
+    "a.org ; b.org\n a.org",
+    "https://a.org/,https://b.org/",
+    "https://a.org/https://b.org/",
+    "https://a.orghttps://b.org",
+  ])
+    assert.deepEqual(sites(url), ["https://a.org/", "https://b.org/"], url);
+  for (const url of ["https://a.org/x,y.png", "https://a.org/?u=http://b,http://c", "https://a.org/web/https://b.org/"])
+    assert.deepEqual(sites(url), [url]);
+  assert.throws(() => sites("a.org/my page"), /“page” is not a URL/);
+  assert.throws(() => request({ url: "a.org b.org" }), /one URL/);
+});
+
+test("a clone has no pin, and a job's clone has a name of its own", () => {
+  const site = listed("a", "https://a/", { options: { pin: "ab", status: "200" } });
+  assert.deepEqual(requestOf(cloneDraft(site)).options, { status: "200" });
+  const job = listed("dump", "job:dump", { options: { every: "1d" } });
+  assert.deepEqual(requestOf(cloneDraft(job)), { host: "dump copy", check: "job:dump copy", options: { every: "1d" } });
+});
+
+test("last month is the calendar month in the page's time zone", () => {
+  const days = previousMonth(recentDays(Date.parse("2026-12-31T23:30:00Z")));
+  assert.equal(days[0].startMs, Date.parse("2026-11-30T23:00:00Z"));
+  assert.equal(days.at(-1).endMs, Date.parse("2026-12-31T23:00:00Z"));
 });
 
 test("only the options of the chosen kind are sent", () => {
@@ -114,6 +146,14 @@ test("a job needs a name and sends only the chosen schedule", () => {
   assert.deepEqual(request({ ...job, schedule: "cron" }).options, { cron: "0 2 * * *", zone: "UTC" });
   assert.throws(() => request({ ...job, job: "a grace=1s" }), /name/);
   assert.throws(() => request({ ...job, every: " " }), /schedule/);
+});
+
+test("a job is found again by its title", () => {
+  const jobs = [listed("db-1", "job:Nightly-backup"), listed("büro", "job:b-ro-0a1b2c")];
+  const found = (job, host) => findDuplicate(jobs, request({ kind: "job", job, host, every: "1d" }));
+  assert.equal(found("Nightly backup", "db-1"), jobs[0]);
+  assert.equal(found("büro", ""), jobs[1]);
+  assert.equal(found("Weekly backup", "db-1"), undefined);
 });
 
 test("labels and fingerprints may be typed with spaces", () => {

@@ -41,10 +41,13 @@ const SECTIONS: Section[] = [
   { path: "link", title: "Alerts", Content: LinkSection },
 ];
 
-export default function AlertsPage({ params }: PageProps) {
+export default function AlertsPage({ params, query }: PageProps) {
   const { may, only } = account();
   const sections = SECTIONS.filter(({ needsWholeFleet }) => !(needsWholeFleet && only));
-  const { path, parent, title, Content } = sections.find((one) => one.path === params["section"]) ?? SECTIONS[0]!;
+
+  // Without a file there is nothing to edit, and the editor starts a new rule.
+  const wanted = params["section"] === "edit-rule" && !query.has("file") ? "new-rule" : params["section"];
+  const { path, parent, title, Content } = sections.find((one) => one.path === wanted) ?? SECTIONS[0]!;
   const tabs = sections.flatMap((one) => (one.tab ? { label: one.tab, href: alertsLink(one.path) } : []));
 
   // The link in a notification also works without signing in. Such a visitor sees nothing else.

@@ -11,7 +11,9 @@ export const HOST_LABEL = "instance";
 /** A comma inside quotes, or in a repetition such as `{1,3}`, does not end a term. */
 const TERM = /(?:"(?:\\.|[^"\\])*"|\{\d+,\d*\}|[^,])+/g;
 const MATCHER = /^("?)([a-zA-Z_]\w*)\1\s*(=~|!~|!=|=)\s*(?:"((?:\\.|[^"\\])*)"|'([^']*)'|([^"=]*))$/;
-const BARE_HOST = /^(!?)(\w[\w.:-]*)$/;
+/** An agent may call its host by nearly any text. One that looks like a matcher needs quotes. */
+const BARE_HOST = /^(!?)\s*("(?:\\.|[^"\\])+"|[^!"'=~<>{}][^"=~<>{}]*)$/;
+const QUOTED = /^"((?:\\.|[^"\\])*)"$/;
 const HOST_ALIASES = ["host", "hostname"];
 
 /**
@@ -19,12 +21,7 @@ const HOST_ALIASES = ["host", "hostname"];
  * label too. That is only for series that are known to have no label of that name.
  */
 export function parseMatchers(typed: string, { hasHostAlias = false } = {}): Matcher[] {
-  const terms =
-    typed
-      .trim()
-      .replace(/^\{(.*)\}$/, "$1")
-      .match(TERM) ?? [];
-  return terms.filter((term) => term.trim()).map((term) => parseTerm(term.trim(), hasHostAlias));
+  return splitTerms(typed.trim().replace(/^\{(.*)\}$/, "$1")).map((term) => parseTerm(term, hasHostAlias));
 }
 
 /** A label has one value, so `site=a, site=b` can only mean either of them. */
@@ -67,21 +64,52 @@ export function isHostAlias({ name }: Matcher): boolean {
   return HOST_ALIASES.includes(name);
 }
 
+/** The comma-separated terms of a field, with their quotes. */
+export function splitTerms(typed: string): string[] {
+  return (typed.match(TERM) ?? []).map((term) => term.trim()).filter(Boolean);
+}
+
+/** Reads a list of names. A name with a comma is in quotes. */
 export function commaList(typed: string): string[] {
-  return [...new Set(typed.split(",").map((item) => item.trim()))].filter(Boolean);
+  return [...new Set(splitTerms(typed).map(unquote))].filter(Boolean);
+}
+
+/** Writes a list of names as `commaList` reads it. */
+export function commaText(names: string[]): string {
+  return names.map((name) => (/[,"]/.test(name) ? quote(name) : name)).join(", ");
+}
+
+/** Adds the quotes to each of the `known` names that has a comma, and was typed into a list without them. */
+export function quoteKnownNames(typed: string, known: string[]): string {
+  let text = typed;
+  for (const name of known.filter((name) => name.includes(","))) {
+    const asTerm = new RegExp(`(^\\s*|,\\s*)${anyOf([name])}(?=\\s*(,|$))`);
+    text = text.replace(asTerm, (_, before) => before + quote(name));
+  }
+  return text;
 }
 
 export function parseTerm(term: string, hasHostAlias = false): Matcher {
   const [, negation, host] = BARE_HOST.exec(term) ?? [];
-  if (host) return { name: HOST_LABEL, operator: `${negation}=`, value: host };
+  if (host) return { name: HOST_LABEL, operator: `${negation}=`, value: unquote(host) };
 
   const [, nameQuote, name, operator, quoted, singleQuoted, plain] = MATCHER.exec(term) ?? [];
   if (!name || !operator)
     throw new Error(`“${term}” is not a label filter. Use a format such as web-1, site!=lab, rack=~r4.*`);
 
-  const unquoted = quoted?.replace(/\\(["\\n])/g, (_, escaped) => (escaped === "n" ? "\n" : escaped));
+  const unquoted = quoted === undefined ? undefined : unescaped(quoted);
   const isHost = hasHostAlias && !nameQuote && HOST_ALIASES.includes(name);
   return { name: isHost ? HOST_LABEL : name, operator, value: unquoted ?? singleQuoted ?? plain ?? "" };
+}
+
+/** Returns a text that is not in quotes as it is. */
+export function unquote(text: string): string {
+  const [, inner] = QUOTED.exec(text) ?? [];
+  return inner === undefined ? text : unescaped(inner);
+}
+
+function unescaped(text: string): string {
+  return text.replace(/\\(["\\n])/g, (_, escaped) => (escaped === "n" ? "\n" : escaped));
 }
 
 function anyOf(values: string[]): string {

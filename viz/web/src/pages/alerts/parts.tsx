@@ -4,10 +4,13 @@ import type { ComponentChildren } from "preact";
 import { toneOf } from "../../api/alert-summary";
 import { factsOf, fullAlertText } from "../../api/alert-text";
 import type { FiringAlert } from "../../api/generated";
+import { refreshQueries } from "../../api/query";
 import type { Labels } from "../../api/types/prometheus";
+import { InfoDialog, openDialog } from "../../ui/dialog";
 import { CodeList } from "../../ui/list";
 import { Hint, Notice, Tag } from "../../ui/status";
 import { sentence } from "../../ui/text";
+import { confirmChange } from "../../ui/toast";
 import { linkTarget } from "./labels";
 
 export const FILTER_LABEL = "Filter by text or label=value";
@@ -49,6 +52,21 @@ export function Warnings({ warnings }: { warnings: string[] }) {
         </Notice>
       ))}
     </>
+  );
+}
+
+/** Confirms a change. If the broker has warned of something, a dialog shows that until it is dismissed. */
+export function confirmWithWarnings(outcome: string, warnings: string[]): void {
+  if (warnings.length === 0) {
+    confirmChange(outcome);
+    return;
+  }
+  refreshQueries();
+  openDialog(
+    <InfoDialog title="Saved with a warning">
+      <p>{outcome}</p>
+      <Warnings warnings={warnings} />
+    </InfoDialog>,
   );
 }
 

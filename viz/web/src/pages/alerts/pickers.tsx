@@ -8,7 +8,7 @@ import { Button } from "../../ui/button";
 import { type Binding, TextField } from "../../ui/field";
 import { Notice } from "../../ui/status";
 import { useDebounced } from "../../ui/use-debounced";
-import { commaList } from "./matchers";
+import { commaList, commaText, quoteKnownNames, splitTerms } from "./matchers";
 
 interface ListFieldProps extends Binding {
   label: string;
@@ -23,7 +23,7 @@ const RECENT_S = 86_400;
 
 /** `choices` has the items to pick from, by heading. */
 export function ListField({ choices, ...field }: ListFieldProps & { choices: Record<string, string[]> }) {
-  const picked = commaList(field.value);
+  const picked = splitTerms(field.value);
   const pick = ({ currentTarget: select }: { currentTarget: HTMLSelectElement }) => {
     field.onValue([field.value.replace(/[\s,]+$/, ""), select.value].filter(Boolean).join(", "));
     select.value = "";
@@ -55,18 +55,27 @@ export function ListField({ choices, ...field }: ListFieldProps & { choices: Rec
 
 /** Warns of a name that no series has, since a mistyped exception would have no other visible effect. */
 export function HostsField(field: ListFieldProps) {
-  const load = (signal: AbortSignal) =>
-    get("/api/v1/label/instance/values", { "match[]": [], start: now() / 1000 - RECENT_S }, signal);
-  const hosts = useQuery(load, []).data?.data;
+  const hosts = useHostNames();
   const unknown = commaList(useDebounced(field.value, TYPING_MS)).filter((name) => hosts && !hosts.includes(name));
   return (
     <>
-      <ListField choices={{ Hosts: hosts ?? [] }} {...field} />
+      <ListField
+        {...field}
+        choices={{ Hosts: hosts?.map((name) => commaText([name])) ?? [] }}
+        onValue={(typed) => field.onValue(quoteKnownNames(typed, hosts ?? []))}
+      />
       {unknown.length > 0 && (
         <Notice tone="warn">{`No host named “${unknown.join("” or “")}” has reported in the last day.`}</Notice>
       )}
     </>
   );
+}
+
+/** The hosts that have reported in the last day. Undefined while loading, and after an error. */
+export function useHostNames(): string[] | undefined {
+  const load = (signal: AbortSignal) =>
+    get("/api/v1/label/instance/values", { "match[]": [], start: now() / 1000 - RECENT_S }, signal);
+  return useQuery(load, []).data?.data;
 }
 
 /** A few choices, each of which is on or off. `value` lists those that are on, in the order of `choices`. */

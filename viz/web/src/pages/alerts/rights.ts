@@ -17,6 +17,11 @@ export function canChangeRules(): boolean {
   return canChange() && account().only === null;
 }
 
+/** Channels hold secrets, so only an administrator may add, edit and remove them. */
+export function canEditChannels(): boolean {
+  return canChange() && account().may.administer;
+}
+
 /** Explains why buttons are missing; empty if none are. */
 export function describeLimits(): string {
   const { role, only } = account();

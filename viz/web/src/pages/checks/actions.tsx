@@ -1,6 +1,6 @@
 // The buttons that change a check, and the dialogs that confirm a change.
 //
-// Without sign-in, the broker accepts no such changes over HTTP. The dialogs then show the `strobe` command instead.
+// The broker accepts no such changes from an anonymous browser. The dialogs then show the `strobe` command instead.
 
 import type { ComponentChildren, VNode } from "preact";
 import { account } from "../../api/account";
@@ -9,12 +9,13 @@ import type { ListedCheck } from "../../api/generated";
 import { link } from "../../app/links";
 import { Actions, Button } from "../../ui/button";
 import { FormDialog, InfoDialog, openDialog } from "../../ui/dialog";
+import { NeedsLink } from "../../ui/needs-link";
 import { Hint } from "../../ui/status";
 import { errorSentence } from "../../ui/text";
 import { toast } from "../../ui/toast";
 import { canOfferHostChanges } from "../host/retire";
 import { BrokerCommand, checksCommand, showOutcome } from "./commands";
-import { type CheckRequest, draftOf, NEW_DRAFT } from "./draft";
+import { type CheckRequest, cloneDraft, draftOf, NEW_DRAFT } from "./draft";
 import { CheckDialog } from "./editor";
 import { checkLink, fingerprintText } from "./listing";
 import { Address } from "./status";
@@ -56,6 +57,7 @@ export function CheckActions({ check, checks, place }: CheckActionsProps): VNode
   const onRemoved = () => isDetail && location.replace(link("/checks"));
 
   const draft = draftOf(check);
+  const clone = cloneDraft(check);
   const button = (label: string, onClick: () => void) => (
     <Button {...(!isDetail && { variant: "plain" })} aria-label={`${label} ${subjectOf(check)}`} onClick={onClick}>
       {label}
@@ -68,6 +70,7 @@ export function CheckActions({ check, checks, place }: CheckActionsProps): VNode
         button("Edit", () =>
           openDialog(<CheckDialog checks={checks} initial={draft} edited={check} onMoved={onMoved} />),
         )}
+      {clone && button("Clone", () => openDialog(<CheckDialog checks={checks} initial={clone} />))}
       {isDetail && check.job && <Button onClick={() => openDialog(<NewUrlDialog check={check} />)}>New URL</Button>}
       {button("Remove", () => openDialog(<RemoveDialog check={check} onDone={onRemoved} />))}
     </Actions>
@@ -145,6 +148,7 @@ function ChangeDialog({ title, verb, children, ...change }: ChangeDialogProps): 
     return (
       <InfoDialog title={title}>
         {children}
+        <NeedsLink />
         <BrokerCommand text={checksCommand(change.route, paramsOf(change))} />
       </InfoDialog>
     );

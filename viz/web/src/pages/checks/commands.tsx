@@ -1,11 +1,12 @@
-// The commands that the dialogs show: `strobe checks` where the page may not make a change, and `curl` for a job.
+// The `strobe checks` command for a change that the page may not make, and the broker's answer to one that it has made.
 
 import type { VNode } from "preact";
+import { strobeCommand } from "../../api/command";
 import { refreshQueries } from "../../api/query";
 import { Copyable, shellCommand } from "../../ui/copyable";
-import { InfoDialog, openDialog } from "../../ui/dialog";
-import { Hint, Notice } from "../../ui/status";
+import { openDialog } from "../../ui/dialog";
 import { confirmChange } from "../../ui/toast";
+import { PingUrlDialog } from "./ping-url";
 
 const PING_URL = /https?:\S+\/api\/strobe\/v1\/ping\/\S+/;
 
@@ -17,13 +18,13 @@ export function checksCommand(
   // With `=`, a value may begin with a dash.
   const words = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
   const labelWords = labels?.split(",").map((pair) => `--label=${pair}`) ?? [];
-  return shellCommand("strobe", "checks", verb, check, ...words, ...labelWords);
+  return strobeCommand(shellCommand("checks", verb, check, ...words, ...labelWords));
 }
 
 export function BrokerCommand({ text }: { text: string }): VNode {
   return (
     <>
-      <p>Run this on the broker's machine. With sign-in, operators can do it here.</p>
+      <p>To do it on the command line, run this on the broker's machine:</p>
       <Copyable text={text} />
     </>
   );
@@ -40,19 +41,4 @@ export function showOutcome(outcome: string): void {
   } else {
     confirmChange(outcome);
   }
-}
-
-function PingUrlDialog({ url }: { url: string }): VNode {
-  return (
-    <InfoDialog title="The job's URL">
-      <Notice tone="warn">Copy it now: it is shown only once. Anyone who has it can report runs of this job.</Notice>
-      <Copyable text={url} />
-      <p>Run this after each successful run:</p>
-      <Copyable text={shellCommand("curl", "-fsS", "-m", "10", "--retry", "5", "-o", "/dev/null", url)} />
-      <Hint>
-        Append <code>/start</code> to report the start, <code>/fail</code> for a failure, or <code>/$?</code> for the
-        exit code.
-      </Hint>
-    </InfoDialog>
-  );
 }

@@ -1,6 +1,8 @@
 // The fields of the form for a check, and how they map to and from the broker's text form, such as `tls:993`.
 
 import type { ListedCheck } from "../../api/generated";
+import { parseLabels, printLabels } from "../alerts/editor/values";
+import { looksLikeSite, SITES_MAX, splitSites } from "./sites";
 
 export type CheckDraft = Record<
   "kind" | "url" | "name" | "host" | "port" | "path" | "lookup" | "job" | "schedule" | OptionName,
@@ -68,7 +70,7 @@ export const NEW_DRAFT: CheckDraft = {
 
 /** Returns null for a check that the form cannot express. */
 export function draftOf({ instance, check, options }: ListedCheck): CheckDraft | null {
-  const common = { ...NEW_DRAFT, ...options, host: instance };
+  const common = { ...NEW_DRAFT, ...options, host: instance, labels: typedLabels(options["labels"] ?? "") };
   const url = parseListedUrl(check);
 
   // A name that is only the URL's host follows the URL when that is edited.
@@ -82,23 +84,53 @@ export function draftOf({ instance, check, options }: ListedCheck): CheckDraft |
   return { ...common, kind, port, ...(kind === "dns" ? { lookup: rest.slice(1) } : { path: rest }) };
 }
 
+/** Returns the fields of a new check that is like this one, or null if the form cannot express it. */
+export function cloneDraft(listed: ListedCheck): CheckDraft | null {
+  const draft = draftOf(listed);
+  if (draft?.kind === "job") {
+    // A job without a host is listed under its title.
+    const hasHost = jobLabel(draft.host) !== listed.check;
+    return hasHost ? { ...draft, job: `${draft.job}-copy` } : { ...draft, job: `${draft.host} copy`, host: "" };
+  }
+
+  // A pin is for the certificate of one server.
+  return draft && { ...draft, pin: "" };
+}
+
+/** Returns a draft for each of the sites in the URL field. Several sites are each listed under their own host. */
+export function splitDraft(draft: CheckDraft): CheckDraft[] {
+  const sites = draft.kind === "url" ? splitSites(draft.url) : [];
+  if (sites.length < 2) return [draft];
+  if (sites.length > SITES_MAX) throw new Error(`Add up to ${SITES_MAX} sites at a time.`);
+
+  const stray = sites.find((site) => !looksLikeSite(site));
+  if (stray) throw new Error(`“${stray}” is not a URL. Write a space in a URL as %20, and a short name with https://.`);
+  return sites.map((url) => ({ ...draft, url, name: "" }));
+}
+
 /** Throws if the URL, the port or a job is malformed. The broker validates the rest. */
 export function requestOf(draft: CheckDraft, edited?: ListedCheck): CheckRequest {
   const kind = KINDS[draft.kind]!;
   const options = optionsOf(draft, kind);
   if (draft.kind === "job") {
     const name = draft.job.trim();
-    if (!/^[\w.-]+$/.test(name))
-      throw new Error("A job's name may have only letters, digits, dots, dashes and underscores.");
+    if (!name) throw new Error("Enter the job's name.");
+
+    // The broker would read what is around it as an option.
+    if (name.includes("=")) throw new Error("A job's name cannot have an equals sign.");
     if (!options.every && !options.cron) throw new Error("Enter the job's schedule.");
     return { host: draft.host.trim() || name, check: `job:${name}`, options };
   }
   if (draft.kind !== "url") return { host: draft.host.trim(), check: machineCheck(draft, kind), options };
 
+  // A stored URL that is left as it is stays one, whatever it looks like.
+  const [site = "", ...others] = draft.url === edited?.check ? [draft.url] : splitSites(draft.url);
+  if (others.length > 0) throw new Error("A check has one URL. Write a space in it as %20.");
+
   // A browser escapes a few more characters than the broker does, and another spelling would start new series.
-  const url = parseTypedUrl(draft.url.trim());
+  const url = parseTypedUrl(site);
   const check = edited && isSameCheck(edited.check, url.href) ? edited.check : url.href;
-  return { host: draft.name.trim() || bareHost(url), check, options };
+  return { host: draft.name.trim() || readableHost(url, site), check, options };
 }
 
 /** Returns the listed check that a request would overwrite, unless that is the one being edited. */
@@ -108,7 +140,21 @@ export function findDuplicate(
   edited?: ListedCheck,
 ): ListedCheck | undefined {
   if (edited?.instance === request.host && edited.check === request.check) return undefined;
-  return checks.find(({ instance, check }) => instance === request.host && isSameCheck(check, request.check));
+  return checks.find((listed) => listed.instance === request.host && isRequested(listed, request));
+}
+
+function isRequested({ instance, check }: ListedCheck, request: CheckRequest): boolean {
+  const [, title] = /^job:(.+)/.exec(request.check) ?? [];
+  if (!title) return isSameCheck(check, request.check);
+
+  // The label of a title with other characters ends in a hash, but the title itself names a job that has no host.
+  const isHashed = /[^\w. -]/.test(title);
+  return isHashed ? check.startsWith("job:") && instance === title : check === jobLabel(title);
+}
+
+/** The broker lists the job "Nightly backup" as `job:Nightly-backup`. */
+function jobLabel(title: string): string {
+  return `job:${title.replaceAll(" ", "-")}`;
 }
 
 function optionsOf(draft: CheckDraft, kind: CheckKind): CheckRequest["options"] {
@@ -126,14 +172,18 @@ function optionValue(name: OptionName, typed: string): string {
     case "pin":
       return typed.replace(/[\s:]/g, "").toLowerCase();
     case "labels":
-      return typed
-        .split(",")
-        .map((pair) => pair.trim())
-        .filter(Boolean)
+      return Object.entries(parseLabels(typed))
+        .map(([label, value]) => `${label}=${value}`)
         .join(",");
     default:
       return typed.trim();
   }
+}
+
+/** The broker lists labels as `a=b,c=d`, without quotes. */
+function typedLabels(listed: string): string {
+  const pairs = [...listed.matchAll(/(\w+)=([^,]*)/g)].map(([, name, value]) => [name, value]);
+  return printLabels(Object.fromEntries(pairs));
 }
 
 function machineCheck(draft: CheckDraft, kind: CheckKind): string {
@@ -171,6 +221,12 @@ function parseListedUrl(check: string): URL | null {
 
 export function isSameCheck(a: string, b: string): boolean {
   return (parseListedUrl(a)?.href ?? a) === (parseListedUrl(b)?.href ?? b);
+}
+
+/** A URL has a name such as `büro-pc` in Punycode, which nobody would recognise in a list. */
+function readableHost(url: URL, typed: string): string {
+  const [, typedHost] = /^(?:https?:\/\/)?([^/:?#@]+)(?::\d+)?(?:[/?#]|$)/i.exec(typed) ?? [];
+  return typedHost && url.hostname.includes("xn--") ? typedHost.toLowerCase() : bareHost(url);
 }
 
 /** Returns the host without the brackets of an IPv6 address. */

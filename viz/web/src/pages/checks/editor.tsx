@@ -1,15 +1,20 @@
-// The dialog that adds or edits a check. Without sign-in, it shows the `strobe` command instead of saving.
+// The dialog that adds or edits a check. If this browser may not save, it shows the `strobe` command instead.
 
 import type { VNode } from "preact";
 import { account } from "../../api/account";
 import { get, postForText } from "../../api/client";
 import type { ListedCheck } from "../../api/generated";
+import { BROWSER_ZONE } from "../../app/time-zone";
 import { FormDialog, InfoDialog } from "../../ui/dialog";
 import { useFields } from "../../ui/field";
+import { counted } from "../../ui/format";
+import { NeedsLink } from "../../ui/needs-link";
 import { Hint, Notice } from "../../ui/status";
 import { errorSentence } from "../../ui/text";
+import { confirmChange } from "../../ui/toast";
+import { currentZoneName } from "../alerts/zone-field";
 import { BrokerCommand, checksCommand, showOutcome } from "./commands";
-import { type CheckDraft, type CheckRequest, findDuplicate, requestOf } from "./draft";
+import { type CheckDraft, type CheckRequest, findDuplicate, requestOf, splitDraft } from "./draft";
 import { CheckFields } from "./fields";
 
 interface CheckDialogProps {
@@ -22,8 +27,11 @@ interface CheckDialogProps {
 }
 
 export function CheckDialog({ checks, initial, edited, onMoved }: CheckDialogProps): VNode {
+  // A cron expression without a zone is in UTC, and an edit must not move it.
+  const zone = initial.cron ? initial.zone : currentZoneName(BROWSER_ZONE);
+
   // A URL may hold a token, so the fields are not kept in the browser's storage.
-  const { values: draft, bind } = useFields(initial);
+  const { values: draft, set, bind } = useFields({ ...initial, zone });
   const title = edited ? `Edit the ${edited.job ? `job ${initial.job}` : "check"}` : "Add a check";
   const fields = (
     <>
@@ -39,6 +47,7 @@ export function CheckDialog({ checks, initial, edited, onMoved }: CheckDialogPro
   if (!account().may.hosts) {
     return (
       <InfoDialog title={title}>
+        <NeedsLink />
         {fields}
         <SaveCommand checks={checks} draft={draft} edited={edited} />
       </InfoDialog>
@@ -46,6 +55,9 @@ export function CheckDialog({ checks, initial, edited, onMoved }: CheckDialogPro
   }
 
   const submit = async () => {
+    const drafts = edited ? [draft] : splitDraft(draft);
+    if (drafts.length > 1) return addSites(drafts, (sites) => set({ url: sites.join(" ") }));
+
     const request = requestOf(draft, edited);
     await save(request, edited);
     if (edited && isMoved(edited, request)) onMoved?.(request);
@@ -74,25 +86,51 @@ async function save(request: CheckRequest, edited: ListedCheck | undefined): Pro
   showOutcome(outcome);
 }
 
+/** Skips the sites that have a check. If the broker refuses one, `onStopped` gets it and those after it. */
+async function addSites(drafts: CheckDraft[], onStopped: (sites: string[]) => void): Promise<void> {
+  const requests = drafts.map((draft) => requestOf(draft));
+  const listed = await get("/api/strobe/v1/checks", {});
+  const added = new Set<string>();
+
+  for (const [index, request] of requests.entries()) {
+    const { host, check, options } = request;
+    if (added.has(check) || findDuplicate(listed, request)) continue;
+    try {
+      await postForText("/api/strobe/v1/checks/add", { host, check, ...options });
+    } catch (error) {
+      onStopped(drafts.slice(index).map(({ url }) => url));
+      throw new Error(`Added ${counted(added.size, "check")}, and stopped at ${check}. ${errorSentence(error)}`);
+    }
+    added.add(check);
+  }
+
+  const skippedCount = requests.length - added.size;
+  const skipped = skippedCount > 0 ? ` Skipped ${counted(skippedCount, "duplicate")}.` : "";
+  confirmChange(`Added ${counted(added.size, "check")}.${skipped}`);
+}
+
 function SaveCommand({ checks, draft, edited }: Omit<CheckDialogProps, "initial"> & { draft: CheckDraft }): VNode {
   const target = { url: draft.url, job: draft.job }[draft.kind] ?? draft.host;
   if (!target.trim()) return <Hint>Fill in the form to get the command that adds the check.</Hint>;
 
-  let request: CheckRequest;
+  let requests: CheckRequest[];
   try {
-    request = requestOf(draft, edited);
+    requests = (edited ? [draft] : splitDraft(draft)).map((one) => requestOf(one, edited));
   } catch (error) {
     return <Hint>{errorSentence(error)}</Hint>;
   }
 
-  const { host, check, options } = request;
-  const commands = [checksCommand("add", { check, host, ...options })];
-  if (edited && isMoved(edited, request))
+  const commands = requests.map(({ host, check, options }) => checksCommand("add", { check, host, ...options }));
+  if (edited && requests.some((request) => isMoved(edited, request)))
     commands.push(checksCommand("remove", { check: edited.check, host: edited.instance }));
-  const duplicate = findDuplicate(checks, request, edited);
+  const duplicates = requests.flatMap((request) => findDuplicate(checks, request, edited) ?? []);
   return (
     <>
-      {duplicate && <Notice tone="warn">{duplicateText(duplicate)} The command replaces its options.</Notice>}
+      {duplicates.map(duplicateText).map((text) => (
+        <Notice key={text} tone="warn">
+          {text} The command replaces its options.
+        </Notice>
+      ))}
       <BrokerCommand text={commands.join(" &&\n")} />
     </>
   );

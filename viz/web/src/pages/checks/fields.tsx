@@ -5,7 +5,10 @@ import { useId, useMemo } from "preact/hooks";
 import { get } from "../../api/client";
 import { useQuery } from "../../api/query";
 import { type Binding, FieldRow, RadioGroup, SelectField, TextField } from "../../ui/field";
+import { CodeList } from "../../ui/list";
+import { ZoneField } from "../alerts/zone-field";
 import { type CheckDraft, KINDS } from "./draft";
+import { splitSites } from "./sites";
 
 interface FieldsProps {
   draft: CheckDraft;
@@ -26,7 +29,7 @@ export function CheckFields({ draft, bind, isNew }: FieldsProps & { isNew: boole
       {(isNew || !isJob) && (
         <>
           <SelectField label="Kind" choices={isNew ? KIND_TITLES : otherKinds} {...bind("kind")} />
-          <TargetFields draft={draft} bind={bind} />
+          <TargetFields draft={draft} bind={bind} isNew={isNew} />
         </>
       )}
       {isJob && <ScheduleFields draft={draft} bind={bind} />}
@@ -58,19 +61,14 @@ export function CheckFields({ draft, bind, isNew }: FieldsProps & { isNew: boole
   );
 }
 
-function TargetFields({ draft, bind }: FieldsProps): VNode {
+function TargetFields({ draft, bind, isNew }: FieldsProps & { isNew: boolean }): VNode {
   switch (draft.kind) {
     case "url":
-      return (
-        <>
-          <TextField label="URL" placeholder="example.com" code required autofocus {...bind("url")} />
-          <TextField label="Name" placeholder="The URL's host" {...bind("name")} />
-        </>
-      );
+      return <UrlFields draft={draft} bind={bind} isNew={isNew} />;
     case "job":
       return (
         <FieldRow>
-          <TextField label="Name" placeholder="Such as backup" required {...bind("job")} />
+          <TextField label="Name" placeholder="Such as Nightly backup" required {...bind("job")} />
           <TextField label="Host" placeholder="Optional" {...bind("host")} />
         </FieldRow>
       );
@@ -79,12 +77,35 @@ function TargetFields({ draft, bind }: FieldsProps): VNode {
   }
 }
 
+function UrlFields({ draft, bind, isNew }: FieldsProps & { isNew: boolean }): VNode {
+  const sites = isNew ? splitSites(draft.url) : [];
+  const help = sites.length > 1 ? `${sites.length} sites, each with its own check:` : "Paste a list to add many sites.";
+  return (
+    <>
+      <TextField
+        label="URL"
+        placeholder="example.com"
+        help={isNew ? help : undefined}
+        code
+        required
+        autofocus
+        {...bind("url")}
+      />
+      {sites.length > 1 ? (
+        <CodeList texts={sites} />
+      ) : (
+        <TextField label="Name" placeholder="The URL's host" {...bind("name")} />
+      )}
+    </>
+  );
+}
+
 function ScheduleFields({ draft, bind }: FieldsProps): VNode {
   return (
     <>
       <RadioGroup label="Schedule" choices={SCHEDULES} {...bind("schedule")} />
       {draft.schedule === "cron" ? (
-        <FieldRow>
+        <FieldRow wide>
           <TextField
             label="Expression"
             placeholder="30 2 * * *"
@@ -93,10 +114,10 @@ function ScheduleFields({ draft, bind }: FieldsProps): VNode {
             required
             {...bind("cron")}
           />
-          <TextField label="Time zone" placeholder="UTC" {...bind("zone")} />
+          <ZoneField {...bind("zone")} value={draft.zone || "UTC"} />
         </FieldRow>
       ) : (
-        <TextField label="Runs every" placeholder="Such as 1d" required {...bind("every")} />
+        <TextField label="Runs every" placeholder="Such as 1 day" required {...bind("every")} />
       )}
       <TextField
         label="Grace period"

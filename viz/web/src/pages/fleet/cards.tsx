@@ -26,6 +26,8 @@ interface CardsProps {
 interface CardProps extends Pick<CardsProps, "inventory" | "nowMs"> {
   entry: HostEntry;
   earlier: Readings | undefined;
+  /** Cards beside each other keep the scale to 100 %, so that their lines can be compared. */
+  isAlone: boolean;
 }
 
 type Trend = (number | null)[];
@@ -39,13 +41,13 @@ interface CardChartProps {
   detailLevel?: Severity;
   /** A second line has the colour of `detail`. */
   lines: Trend[];
-  /** The value at the top edge, and its label. */
+  /** The value at the top edge, and its label. 100 % needs none. */
   scale: { max: number; label: string };
 }
 
 /** An idle host would be a flat line on a scale to 100 %. */
 const SHARE_SCALES = [0.1, 0.25, 0.5];
-const FULL_SCALE = { max: 1, label: "100 %" };
+const FULL_SCALE = { max: 1, label: "" };
 const RATE_SCALE_MIN = 1024;
 
 export function HostCards({ entries, instances, inventory, nowMs }: CardsProps): VNode {
@@ -55,7 +57,14 @@ export function HostCards({ entries, instances, inventory, nowMs }: CardsProps):
       <ul class="host-cards" aria-label="Hosts">
         {entries.map((entry) => {
           const { id, instance } = entry.host.peek();
-          return <HostCard key={id} {...{ entry, inventory, nowMs }} earlier={earlier?.get(instance)} />;
+          return (
+            <HostCard
+              key={id}
+              {...{ entry, inventory, nowMs }}
+              earlier={earlier?.get(instance)}
+              isAlone={entries.length === 1}
+            />
+          );
         })}
       </ul>
       <Hint>The charts show the last {TREND_SECONDS / 60} minutes. Open a host for its history.</Hint>
@@ -63,7 +72,7 @@ export function HostCards({ entries, instances, inventory, nowMs }: CardsProps):
   );
 }
 
-function HostCard({ entry, inventory, nowMs, earlier }: CardProps): VNode {
+function HostCard({ entry, inventory, nowMs, earlier, isAlone }: CardProps): VNode {
   const host = entry.host.value;
   const info = inventory.hosts?.get(host.id);
   const { cpu, memory, diskBusy, received, sent } = useCardTrends(host, nowMs.value, earlier);
@@ -96,7 +105,7 @@ function HostCard({ entry, inventory, nowMs, earlier }: CardProps): VNode {
           value={percent(values.cpu)}
           level={severity(values.cpu)}
           lines={[cpu]}
-          scale={shareScale(cpu)}
+          scale={isAlone ? shareScale(cpu) : FULL_SCALE}
         />
         <CardChart
           name="Memory"
@@ -112,7 +121,7 @@ function HostCard({ entry, inventory, nowMs, earlier }: CardProps): VNode {
           detail={labelled(values.fs, whole, "full")}
           detailLevel={severity(values.fs)}
           lines={[diskBusy]}
-          scale={shareScale(diskBusy)}
+          scale={isAlone ? shareScale(diskBusy) : FULL_SCALE}
         />
         <CardChart
           name="Network"

@@ -18,7 +18,7 @@ export function hostBadge({ state }: LiveHost, mayBeOff: boolean): VNode {
   return (
     <>
       <StateBadge state={state} isExpected={state !== "fresh"} />
-      <span class="tag may-be-off" data-tone="quiet" title="It raises no alert when it is off">
+      <span class="tag" data-tone="quiet" title="It raises no alert when it is off">
         not always on
       </span>
     </>

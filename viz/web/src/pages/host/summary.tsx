@@ -34,7 +34,7 @@ interface TileProps {
   value: string;
   level?: Severity;
   detail: string | null | undefined;
-  /** A second line of detail. */
+  /** Further lines of detail. */
   extra?: string | undefined;
   /** What is responsible. */
   children?: ComponentChildren;
@@ -82,7 +82,7 @@ export function HostSummary({ info, feed, peaks, usage, alerts }: SummaryProps):
         name="Network"
         value={traffic ? `${format(traffic.received.last, "bytes/s")} in` : "–"}
         detail={traffic && `${format(traffic.sent.last, "bytes/s")} out`}
-        extra={month && `This month: ${bytes(month.receivedBytes)} in, ${bytes(month.sentBytes)} out`}
+        extra={month && `This month:\n${bytes(month.receivedBytes)} in, ${bytes(month.sentBytes)} out`}
       >
         <Top consumer={top.network ?? topDevice("network")} idleText={traffic !== null && "No traffic"} />
       </Tile>
@@ -150,9 +150,9 @@ function Tile({ name, value, level = "calm", detail, extra, children }: TileProp
 function NoProcesses(): VNode {
   return (
     <>
-      No processes reported
+      <span>No process data</span>
       <button type="button" class="text-link" onClick={() => showSection(sectionId("Processes"))}>
-        How to see them
+        How to get it
       </button>
     </>
   );
@@ -160,7 +160,7 @@ function NoProcesses(): VNode {
 
 /** `idleText` stands in where it is known that nothing used the resource. */
 function Top({ consumer, idleText }: { consumer: TopConsumer | undefined; idleText?: string | false }): VNode | null {
-  if (!consumer) return idleText ? <>{idleText}</> : null;
+  if (!consumer) return idleText ? <span>{idleText}</span> : null;
 
   const { title, amount, row } = consumer;
   const open = ({ table, key }: NonNullable<TopConsumer["row"]>) => {

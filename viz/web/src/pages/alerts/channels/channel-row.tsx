@@ -12,6 +12,7 @@ import { joinFacts } from "../../../ui/text";
 import type { Tone } from "../../../ui/tone";
 import { canChange } from "../rights";
 import { managesChannels, RemoveChannelButton } from "./dialogs";
+import { EditChannelButton } from "./edit-dialog";
 import { channelName, describeRouting, STATUSES } from "./text";
 
 interface TestResult {
@@ -59,6 +60,7 @@ export function ChannelRow({ channel }: { channel: ListedChannel }) {
       <Actions>
         {canChange() && <Button onClick={test}>Send a test</Button>}
         <Button onClick={showLog}>Log</Button>
+        {channel.is_added && managesChannels() && <EditChannelButton name={channel.receiver} />}
         {channel.is_added && managesChannels() && <RemoveChannelButton name={channel.receiver} />}
       </Actions>
     </li>

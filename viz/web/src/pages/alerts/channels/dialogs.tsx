@@ -1,41 +1,31 @@
 // The dialogs that add, export and remove channels.
 //
-// The broker accepts that only from an administrator. Without sign-in there is none, so the form produces a command.
+// The broker accepts that only from an administrator. For anybody else, the form produces a command.
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { account } from "../../../api/account";
 import { get, postJson } from "../../../api/client";
+import { strobeCommand } from "../../../api/command";
 import { useQuery } from "../../../api/query";
 import { Button } from "../../../ui/button";
 import { Copyable, shellCommand } from "../../../ui/copyable";
 import { FormDialog, InfoDialog, openDialog } from "../../../ui/dialog";
-import { type Binding, FieldRow, SelectField, TextField, useFields } from "../../../ui/field";
+import { FieldRow, SelectField, TextField, useFields } from "../../../ui/field";
+import { NeedsLink } from "../../../ui/needs-link";
 import { Hint, Notice } from "../../../ui/status";
 import { errorSentence, sentence } from "../../../ui/text";
 import { confirmChange } from "../../../ui/toast";
-import { HostLabelWarning } from "../parts";
-import { ToggleGroup } from "../pickers";
-import { canChange } from "../rights";
-import {
-  addChannelCommand,
-  CHANNEL_KINDS,
-  type ChannelDraft,
-  type ChannelSetting,
-  initialValue,
-  newChannel,
-} from "./kinds";
+import { confirmWithWarnings } from "../parts";
+import { canEditChannels } from "../rights";
+import { FilterFields, SettingField } from "./fields";
+import { addChannelCommand, CHANNEL_KINDS, type ChannelDraft, initialValue, newChannel, settingsOf } from "./kinds";
 
 const KIND_NAMES = Object.fromEntries(Object.entries(CHANNEL_KINDS).map(([kind, { name }]) => [kind, name]));
-const SEVERITIES = { critical: "critical", warning: "warning", info: "info" };
 
 /** Whether the user is offered changes to channels, in the browser or as commands. */
 export function managesChannels(): boolean {
   return account().may.administer || !account().sign_in.required;
-}
-
-function canEditChannels(): boolean {
-  return canChange() && account().may.administer;
 }
 
 export function AddChannelButton(): VNode {
@@ -56,7 +46,7 @@ function AddChannelDialog(): VNode {
         <TextField label="Name" required placeholder="ops" {...bind("name")} />
         <SelectField label="Kind" choices={KIND_NAMES} {...bind("kind")} />
       </FieldRow>
-      {CHANNEL_KINDS[kind]!.settings.map((setting) => (
+      {settingsOf(kind).map((setting) => (
         <SettingField
           key={`${kind} ${setting.key}`}
           setting={setting}
@@ -64,20 +54,14 @@ function AddChannelDialog(): VNode {
           onValue={(value) => setTypedByKind((all) => ({ ...all, [kind]: { ...all[kind], [setting.key]: value } }))}
         />
       ))}
-      <ToggleGroup label="Only these severities (optional)" choices={SEVERITIES} {...bind("severities")} />
-      <TextField
-        label="Only these hosts or labels (optional)"
-        placeholder="web-1, team=shop, env!=test"
-        spellcheck={false}
-        {...bind("labels")}
-      />
-      <HostLabelWarning filter={draft.labels} />
+      <FilterFields bind={bind} />
     </>
   );
 
   if (!canEditChannels())
     return (
       <InfoDialog title="Add a channel">
+        <NeedsLink />
         {fields}
         <AddCommand draft={draft} typed={typed} />
         <Hint>To keep a secret out of the shell's history, replace it with @FILE.</Hint>
@@ -86,29 +70,13 @@ function AddChannelDialog(): VNode {
 
   const submit = async () => {
     const channel = newChannel(draft, typed);
-    await postJson("/api/strobe/v1/channels/add", channel);
-    confirmChange(`Added the channel ${channel.name}. Send a test to check it.`);
+    const { warnings } = await postJson("/api/strobe/v1/channels/add", channel);
+    confirmWithWarnings(`Added the channel ${channel.name}. Send a test to check it.`, warnings);
   };
   return (
     <FormDialog title="Add a channel" verb="Add" onSubmit={submit}>
       {fields}
     </FormDialog>
-  );
-}
-
-function SettingField({ setting, ...binding }: Binding & { setting: ChannelSetting }): VNode {
-  const { label, placeholder = "", help, choices, isOptional, isSecret } = setting;
-  if (choices) return <SelectField label={label} choices={choices} {...binding} />;
-  return (
-    <TextField
-      label={isOptional ? `${label} (optional)` : label}
-      type={isSecret ? "password" : "text"}
-      autocomplete={isSecret ? "new-password" : "off"}
-      required={!isOptional}
-      placeholder={placeholder}
-      help={help}
-      {...binding}
-    />
   );
 }
 
@@ -123,8 +91,8 @@ function AddCommand({ draft, typed }: { draft: ChannelDraft; typed: Record<strin
 function BrokerCommand({ words }: { words: string[] }): VNode {
   return (
     <>
-      <p>Run this on the broker's machine:</p>
-      <Copyable text={shellCommand(...words)} />
+      <p>To do it on the command line, run this on the broker's machine:</p>
+      <Copyable text={strobeCommand(shellCommand(...words))} />
     </>
   );
 }
@@ -141,7 +109,7 @@ function ExportDialog(): VNode {
       {error !== null && <Notice tone="alarm">{sentence(error)}</Notice>}
       {data && <Copyable text={data.yaml} />}
       <p>For a file that includes the secrets, run this on the broker's machine:</p>
-      <Copyable text="strobe alerts export" />
+      <Copyable text={strobeCommand("alerts export")} />
     </InfoDialog>
   );
 }
@@ -157,7 +125,8 @@ export function RemoveChannelButton({ name }: { name: string }): VNode {
     </FormDialog>
   ) : (
     <InfoDialog title={`Remove ${name}`}>
-      <BrokerCommand words={["strobe", "alerts", "remove-channel", name]} />
+      <NeedsLink />
+      <BrokerCommand words={["alerts", "remove-channel", name]} />
     </InfoDialog>
   );
   return (

@@ -35,6 +35,8 @@ const optional = (setting: ChannelSetting): ChannelSetting => ({ ...setting, isO
 const webhookUrl = (key: string) => text(key, "Webhook URL", "https://");
 const API_URL = optional(text("api_url", "API URL", "the provider's"));
 
+export const SEVERITIES = { critical: "critical", warning: "warning", info: "info" };
+
 export const CHANNEL_KINDS: Record<string, { name: string; settings: ChannelSetting[] }> = {
   email: {
     name: "Email",
@@ -74,7 +76,7 @@ export const CHANNEL_KINDS: Record<string, { name: string; settings: ChannelSett
       text("api_url", "Server", "https://chat.example.org"),
       text("token_id", "User ID"),
       secret("token", "Access token"),
-      optional(text("channel", "Channel", "#alerts")),
+      text("channel", "Channel", "#alerts"),
     ],
   },
   slack: { name: "Slack", settings: [webhookUrl("api_url")] },
@@ -110,11 +112,16 @@ export const CHANNEL_KINDS: Record<string, { name: string; settings: ChannelSett
       text("corp_id", "Corp ID"),
       secret("api_secret", "API secret"),
       optional(text("agent_id", "Agent ID")),
-      optional(text("to_user", "To user")),
+      text("to_user", "To user", "@all"),
       API_URL,
     ],
   },
 };
+
+/** Empty for a kind that only the command line can add. */
+export function settingsOf(kind: string): ChannelSetting[] {
+  return CHANNEL_KINDS[kind]?.settings ?? [];
+}
 
 export function initialValue({ choices = {} }: ChannelSetting): string {
   return Object.keys(choices)[0] ?? "";
@@ -125,7 +132,7 @@ export function newChannel(
   { name, kind, severities, labels }: ChannelDraft,
   typed: Record<string, string>,
 ): NewChannel {
-  const settings = CHANNEL_KINDS[kind]!.settings.flatMap((setting) => {
+  const settings = settingsOf(kind).flatMap((setting) => {
     const raw = typed[setting.key] ?? initialValue(setting);
 
     // A space may be part of a password. Around a token, it was pasted by mistake.
@@ -138,16 +145,8 @@ export function newChannel(
   return { name: name.trim(), kind, settings: Object.fromEntries(settings), filter };
 }
 
-/** The words of the command that adds the channel. It reads a value with a single `@` in front from a file. */
+/** The arguments of the command that adds the channel. It reads a value with a single `@` in front from a file. */
 export function addChannelCommand({ name, kind, settings, filter }: NewChannel): string[] {
   const pairs = Object.entries(settings).map(([key, value]) => `${key}=${value.replace(/^@/, "@@")}`);
-  return [
-    "strobe",
-    "alerts",
-    "add-channel",
-    name || "NAME",
-    kind,
-    ...pairs,
-    ...filter.flatMap((matcher) => ["--only", matcher]),
-  ];
+  return ["alerts", "add-channel", name || "NAME", kind, ...pairs, ...filter.flatMap((matcher) => ["--only", matcher])];
 }

@@ -1,11 +1,13 @@
 // Where notifications go: who is on call, the channels, and the delivery log.
 
 import { get } from "../../../api/client";
+import { strobeCommand } from "../../../api/command";
 import type { ListedDelivery, ListedRota } from "../../../api/generated";
 import { useQuery } from "../../../api/query";
 import type { Params } from "../../../api/route-types";
 import { currentQuery } from "../../../app/router";
 import { Actions } from "../../../ui/button";
+import { Copyable } from "../../../ui/copyable";
 import { moment } from "../../../ui/format";
 import { ListCard } from "../../../ui/list";
 import { currentOffset, FilterChips, Pager } from "../../../ui/list-controls";
@@ -126,7 +128,7 @@ function SetupGuide() {
       <p>Strobe sends email, SMS, chat messages, pages and webhooks. Add a channel, then test it.</p>
       <Actions>{managesChannels() && <AddChannelButton />}</Actions>
       <p>To use an existing alertmanager.yml, run this on the broker's machine. No restart is needed.</p>
-      <pre>strobe alerts apply alertmanager.yml</pre>
+      <Copyable text={strobeCommand("alerts apply alertmanager.yml")} />
     </section>
   );
 }

@@ -71,7 +71,7 @@ export function ConditionFields({
           </FieldRow>
           <FieldRow>
             <TextField label="Group hosts by label" placeholder="such as site" {...bind("by")} />
-            <TextField label="Fraction of hosts, 0 to 1" placeholder="default" {...bind("share")} />
+            <TextField label="Share of hosts" placeholder="such as 30%" {...bind("share")} />
           </FieldRow>
         </div>
       );

@@ -1,11 +1,11 @@
 // A rule as the form holds it, all in texts, and the way from there to the rule as it is written, and back.
 
 import type { Labels } from "../../../api/types/prometheus";
-import { commaList } from "../matchers";
+import { commaList, commaText } from "../matchers";
 import { defaultSummary } from "../rules/meaning";
 import { blankLogs, isLogKind, logKindOf, logsOf, writtenLogCondition } from "./log-draft";
 import { isPreset, PRESETS } from "./presets";
-import { filled, needed, number, parseLabels, printLabels, type WrittenRule } from "./values";
+import { filled, fraction, needed, number, parseLabels, printLabels, type WrittenRule } from "./values";
 import { canonicalWhere, whereDraft, writtenWhere } from "./where";
 
 export { IncompleteError, type WrittenRule } from "./values";
@@ -164,7 +164,7 @@ function writtenCondition(draft: ConditionDraft): WrittenRule {
       return { trend: filled({ ...source(), [draft.direction]: number(needed(draft.target, "the value")), ...times }) };
     }
     case "anomaly": {
-      const spread = { series: number(draft.series), by: draft.by, share: number(draft.share) };
+      const spread = { series: number(draft.series), by: draft.by, share: fraction(draft.share) };
       return {
         anomaly: filled({
           metric: draft.scoredMetric,
@@ -220,7 +220,7 @@ function conditionOf(written: WrittenRule): ConditionDraft {
 }
 
 function listText(list: unknown): string {
-  return [list ?? []].flat().join(", ");
+  return commaText([list ?? []].flat().map(String));
 }
 
 /** The same text for rules that differ only in the order of their keys, in quotes, or in the notation of `where`. */

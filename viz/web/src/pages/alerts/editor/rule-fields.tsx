@@ -100,7 +100,7 @@ function ConditionCard({ draft, onChange }: DraftProps) {
       {hasPendingPeriod(condition.kind) && (
         <TextField
           label="Pending period"
-          help="How long the condition must be true, such as 30s, 5m or 1h. Leave it empty to fire immediately."
+          help="How long the condition must be true, such as 30s, 5m or 1 day. Leave it empty to fire immediately."
           placeholder="0s"
           {...bindTexts({ draft, onChange })("for")}
         />
@@ -117,7 +117,7 @@ function DetailsCard(props: DraftProps) {
     <section class="sheet padded column">
       <h2>Details</h2>
       <FieldRow>
-        <TextField label="Name" placeholder="DiskAlmostFull" required spellcheck={false} {...bind("name")} />
+        <TextField label="Name" placeholder="Disk almost full" required spellcheck={false} {...bind("name")} />
         <SelectField label="Severity" choices={SEVERITIES} {...bind("severity")} />
       </FieldRow>
       <TextField

@@ -1,11 +1,12 @@
 // The fields of a rule that fires when a container or a systemd service stops.
 
 import { useId, useLayoutEffect, useRef } from "preact/hooks";
+import { strobeCommand } from "../../../api/command";
 import { Copyable } from "../../../ui/copyable";
 import { bindFields, FieldRow, SelectField, TextField } from "../../../ui/field";
 import { Notice } from "../../../ui/status";
 import { useDebounced } from "../../../ui/use-debounced";
-import { commaList } from "../matchers";
+import { commaList, commaText } from "../matchers";
 import { HostsField, TYPING_MS, useSeriesLabels } from "../pickers";
 import type { ConditionProps } from "./condition-fields";
 
@@ -31,7 +32,7 @@ export function StoppedFields({ condition, onChange }: ConditionProps) {
 
   // The hosts follow the name until the user changes them.
   const suggested = useRef("");
-  const found = runsOn?.join(", ");
+  const found = runsOn && commaText(runsOn);
   useLayoutEffect(() => {
     if (found === undefined || found === condition.hosts || condition.hosts !== suggested.current) return;
     suggested.current = found;
@@ -74,7 +75,7 @@ function CollectorAdvice({ isService, hosts }: { isService: boolean; hosts: stri
         collector {isService ? "is off by default" : "may be off"}. To enable it, run this on the broker's machine. The
         list replaces the current one, so add any others that you have enabled before.
       </Notice>
-      <Copyable text={`strobe config set agent.collectors.enable '["${collector}", "process", "cgroup"]'`} />
+      <Copyable text={strobeCommand(`config set agent.collectors.enable '["${collector}", "process", "cgroup"]'`)} />
     </>
   );
 }

@@ -1,6 +1,7 @@
-// Reads what was typed into the fields of the rule form.
+// Reads the numbers and labels that are typed into forms. Durations go to the broker as they are typed.
 
 import type { Labels } from "../../../api/types/prometheus";
+import { quote, splitTerms, unquote } from "../matchers";
 
 /** A rule or a condition with the keys of a rule file. */
 export type WrittenRule = Record<string, unknown>;
@@ -8,35 +9,43 @@ export type WrittenRule = Record<string, unknown>;
 /** Says what is still to be filled in. That is no fault while somebody types. */
 export class IncompleteError extends Error {}
 
+const PERCENT_SIGN = /\s*%$/;
+/** Other operators are refused, since `a=~b` would silently mean the value `~b`. */
+const LABEL_PAIR = /^(\w+)\s*=(?![~=])\s*("(?:\\.|[^"\\])*"|[^"=]*)$/;
+
 export function needed(typed: string, what: string): string {
   if (!typed.trim()) throw new IncompleteError(`Enter ${what}.`);
   return typed;
 }
 
+/** A percent sign is only a unit: `80%` is 80. */
 export function number(typed: string): number | "" {
   if (!typed.trim()) return "";
-  if (!Number.isFinite(Number(typed)))
-    throw new Error(`“${typed}” is not a number. Use a format such as 90, 0.5 or 2e9.`);
-  return Number(typed);
+
+  const digits = typed.trim().replace(PERCENT_SIGN, "");
+  if (!digits || !Number.isFinite(Number(digits)))
+    throw new Error(`“${typed}” is not a number. Use a format such as 90, 80%, 0.5 or 2e9.`);
+  return Number(digits);
+}
+
+/** A share of 1: `50%` is 0.5. */
+export function fraction(typed: string): number | "" {
+  const value = number(typed);
+  return value !== "" && PERCENT_SIGN.test(typed.trim()) ? value / 100 : value;
 }
 
 export function parseLabels(typed: string): Labels {
-  const pairs = typed
-    .split(",")
-    .map((pair) => pair.trim())
-    .filter(Boolean)
-    .map((pair) => {
-      // Other operators are refused, since `a=~b` would silently mean the value `~b`.
-      const match = /^(\w+)\s*=(?![~=])\s*(?:"([^"]*)"|([^"=]*))$/.exec(pair);
-      if (!match) throw new Error(`“${pair}” is not a label=value pair. Use a format such as site=east, rack=r4.`);
-      return [match[1], match[2] ?? match[3]];
-    });
+  const pairs = splitTerms(typed).map((pair) => {
+    const [, name, value = ""] = LABEL_PAIR.exec(pair) ?? [];
+    if (!name) throw new Error(`“${pair}” is not a label=value pair. Use a format such as site=east, rack=r4.`);
+    return [name, unquote(value)];
+  });
   return Object.fromEntries(pairs);
 }
 
 export function printLabels(labels: Labels): string {
   return Object.entries(labels)
-    .map(([name, value]) => `${name}=${value}`)
+    .map(([name, value]) => `${name}=${/^~|[,"=]/.test(value) ? quote(value) : value}`)
     .join(", ");
 }
 

@@ -2,6 +2,7 @@
 
 import {
   commaList,
+  commaText,
   HOST_LABEL,
   listedValues,
   type Matcher,
@@ -27,7 +28,7 @@ export function writtenWhere({ hosts, where }: WhereDraft, options: { hasHostAli
 
 export function whereDraft(written: unknown): WhereDraft {
   const { hosts, others } = splitWhere(written);
-  return { hosts: hosts.join(", "), where: others.map(typedMatcher).join(", ") };
+  return { hosts: commaText(hosts), where: others.map(typedMatcher).join(", ") };
 }
 
 /** The same for a map and a list that select the same series. */

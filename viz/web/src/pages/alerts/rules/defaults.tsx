@@ -13,7 +13,7 @@ import { Hint, Notice, Tag } from "../../../ui/status";
 import { errorSentence } from "../../../ui/text";
 import { confirmChange, toast } from "../../../ui/toast";
 import { needed, number } from "../editor/values";
-import { commaList } from "../matchers";
+import { commaList, commaText } from "../matchers";
 import { HostsField } from "../pickers";
 import { canChangeRules } from "../rights";
 
@@ -109,7 +109,7 @@ function TurnOnButton({ name, host }: { name: string; host?: string }) {
 }
 
 function TurnOffDialog({ rule: { name, meaning }, host }: { rule: DefaultRule; host: string }) {
-  const { values, bind } = useFields({ scope: host ? "some" : "all", hosts: host });
+  const { values, bind } = useFields({ scope: host ? "some" : "all", hosts: commaText([host]) });
   const submit = async () => {
     if (values.scope === "all") return adjust({ name, is_enabled: false }, `Turned off ${name}.`);
 

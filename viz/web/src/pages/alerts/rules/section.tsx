@@ -2,6 +2,7 @@
 
 import { account } from "../../../api/account";
 import { get } from "../../../api/client";
+import { strobeCommand } from "../../../api/command";
 import type { ListedRule, ListedRuleGroup, RuleOverview } from "../../../api/generated";
 import { useQuery } from "../../../api/query";
 import { alertsLink } from "../../../app/links";
@@ -12,6 +13,7 @@ import { ListCard } from "../../../ui/list";
 import { currentOffset, FilterBox, FilterChips, Pager } from "../../../ui/list-controls";
 import { POLLED_LIST, QueryView } from "../../../ui/query-view";
 import { EmptyState, Hint, Tag } from "../../../ui/status";
+import { joinFacts } from "../../../ui/text";
 import { useExpanded } from "../../../ui/use-expanded";
 import { Warnings } from "../parts";
 import { DisabledRuleRow, useDefaultRules } from "./defaults";
@@ -98,10 +100,16 @@ function GroupFacts({ group }: { group: ListedRuleGroup }) {
   const interval = group.interval_ms < 1000 ? `${group.interval_ms} ms` : duration(group.interval_ms);
   return (
     <>
-      <Hint>{`${group.file === "default" ? "built in" : group.file} · every ${interval}`}</Hint>
+      <Hint>{joinFacts(originOf(group), `every ${interval}`)}</Hint>
       {group.missed_rounds > 0 && <Tag tone="warn">{counted(group.missed_rounds, "evaluation")} missed</Tag>}
     </>
   );
+}
+
+/** The form names a group and its file after their only rule, so that file's name would say nothing new. */
+function originOf({ file, name, editable, rules }: ListedRuleGroup): string {
+  if (file === "default") return "built in";
+  return editable && rules.every((rule) => rule.name === name) ? "" : file;
 }
 
 function NoRules({ isFiltered }: { isFiltered: boolean }) {
@@ -111,7 +119,7 @@ function NoRules({ isFiltered }: { isFiltered: boolean }) {
     </EmptyState>
   ) : (
     <EmptyState title="No rules yet">
-      Create one here, or load Prometheus rule files with <code>strobe rules apply FILES</code>
+      Create one here, or load Prometheus rule files with <code>{strobeCommand("rules apply FILES")}</code>
     </EmptyState>
   );
 }

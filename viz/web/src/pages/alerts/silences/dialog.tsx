@@ -11,20 +11,14 @@ import { counted, moment } from "../../../ui/format";
 import { useKeptFields } from "../../../ui/kept-fields";
 import { Hint, Notice } from "../../../ui/status";
 import { sentence, shortTime } from "../../../ui/text";
-import { confirmChange } from "../../../ui/toast";
 import { useDebounced } from "../../../ui/use-debounced";
 import { AuthorField, authorName, rememberAuthor } from "../author";
 import { DURATIONS } from "../durations";
-import { mergeAlternatives, parseMatchers, quotedMatcher } from "../matchers";
-import { AlertSample, HostLabelWarning } from "../parts";
-import {
-  ALL_ALERTS,
-  currentZoneName,
-  describeSchedule,
-  parseSchedule,
-  ScheduleFields,
-  scheduleFields,
-} from "./schedule";
+import { AlertSample, confirmWithWarnings, HostLabelWarning } from "../parts";
+import { useHostNames } from "../pickers";
+import { currentZoneName } from "../zone-field";
+import { ALL_ALERTS, describeSchedule, parseSchedule, ScheduleFields, scheduleFields } from "./schedule";
+import { parseSelection, previewFilter } from "./selection";
 
 const RECURRENCES = { once: "Once", weekly: "Every week" };
 const DEFAULT_REPEAT = "sun 22:00-06:00";
@@ -45,6 +39,7 @@ export function SilenceDialog({ draft }: { draft: Partial<ListedSilence> }) {
     recurrence: draft.repeat ? "weekly" : "once",
     ...parseSchedule({ repeat: draft.repeat ?? DEFAULT_REPEAT, zone: draft.zone ?? currentZoneName(timeZone.value) }),
   });
+  const hosts = useHostNames() ?? [];
   const isWeekly = values.recurrence === "weekly";
   const matchers = values.matchers.trim() || (isWeekly ? ALL_ALERTS : "");
 
@@ -59,20 +54,23 @@ export function SilenceDialog({ draft }: { draft: Partial<ListedSilence> }) {
   };
   const submit = async () => {
     const { by, comment } = values;
-    const fields = { id: draft.id ?? null, filter: filterOf(matchers), by, comment, ...period() };
-    const saved = await post("/api/strobe/v1/silences", fields);
+    const saved = await post("/api/strobe/v1/silences", {
+      id: draft.id ?? null,
+      ...parseSelection(matchers, hosts),
+      // Whoever silences a host means its exporters too, but their alerts have another `instance`.
+      with_exporters: !draft.id || draft.covers_exporters ? "1" : null,
+      by,
+      comment,
+      ...period(),
+    });
     rememberAuthor(by);
-
-    // Whoever silences a host means its exporters too, but their alerts have another `instance`.
-    const exporters = saved.exporter_matchers;
-    if (exporters && !draft.id) await post("/api/strobe/v1/silences", { ...fields, filter: exporters });
-    const note = draft.id ? " Local exporters need their own silence." : " A second silence covers local exporters.";
 
     const from = saved.state === "pending" ? ` from ${shortTime(saved.starts_ms)}` : "";
     const result = isWeekly
       ? `Saved. ${describeSchedule(values)}.`
       : `Silenced${from} until ${shortTime(saved.ends_ms)}.`;
-    confirmChange(exporters ? result + note : result);
+    const note = saved.covers_exporters ? " It also covers local exporters." : "";
+    confirmWithWarnings(result + note, saved.warning ? [saved.warning] : []);
   };
 
   const { only } = account();
@@ -86,7 +84,7 @@ export function SilenceDialog({ draft }: { draft: Partial<ListedSilence> }) {
       {isWeekly && <ScheduleFields schedule={values} bind={bind} />}
       <TextArea
         label="Matchers"
-        help="One per line: a host, or a label with =, !=, =~ or !~. Fewer matchers silence more alerts."
+        help="One per line: a host, an alert's name, or a label with =, !=, =~ or !~. Fewer matchers silence more alerts."
         placeholder={isWeekly ? "all alerts" : "web-1"}
         rows={Math.min(8, Math.max(2, offered.length))}
         code
@@ -95,7 +93,7 @@ export function SilenceDialog({ draft }: { draft: Partial<ListedSilence> }) {
       />
       {only && <Hint>It applies only to alerts with {only}.</Hint>}
       <HostLabelWarning filter={matchers} />
-      <MatchPreview matchers={matchers} hasSample={!isWeekly} />
+      <MatchPreview matchers={matchers} hosts={hosts} hasSample={!isWeekly} />
       <TextField label="Reason" required autofocus={offered.length > 0} {...bind("comment")} />
       <FieldRow>
         <AuthorField {...bind("by")} />
@@ -111,13 +109,13 @@ export function SilenceDialog({ draft }: { draft: Partial<ListedSilence> }) {
   );
 }
 
-function MatchPreview({ matchers, hasSample }: { matchers: string; hasSample: boolean }) {
+function MatchPreview({ matchers, hosts, hasSample }: { matchers: string; hosts: string[]; hasSample: boolean }) {
   const settled = useDebounced(matchers, TYPING_MS);
   const load = async (signal: AbortSignal) => {
-    const filter = filterOf(settled);
+    const filter = await previewFilter(parseSelection(settled, hosts), signal);
     return filter.length > 0 ? get("/api/strobe/v1/alerts", { filter, ...PREVIEW_PAGE }, signal) : null;
   };
-  const { data, error } = useQuery(load, [settled], { everyMs: PREVIEW_MS, keepsData: true });
+  const { data, error } = useQuery(load, [settled, hosts.length], { everyMs: PREVIEW_MS, keepsData: true });
 
   return (
     <>
@@ -139,14 +137,6 @@ function describeMatches(list: AlertPage | null | undefined): string {
   const names = list.groups.map((group) => group.key).join(", ");
   const more = list.groups.length < list.groups_total ? " and more" : "";
   return `Matches ${counted(list.total, "alert")} now: ${names}${more}.`;
-}
-
-/** Lines without an operator name hosts. The broker parses the others. */
-function filterOf(text: string): string[] {
-  const lines = text.split("\n").filter((line) => line.trim());
-  const hasOperator = (line: string) => /[=~]/.test(line);
-  const hosts = parseMatchers(lines.filter((line) => !hasOperator(line)).join());
-  return [...lines.filter(hasOperator), ...mergeAlternatives(hosts).map(quotedMatcher)];
 }
 
 /** A time as a `datetime-local` field holds it. */

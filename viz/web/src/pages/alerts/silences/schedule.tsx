@@ -1,9 +1,9 @@
 // The weekly schedule of a recurring silence: its fields, and its text in the API and on the page.
 
-import { useMemo } from "preact/hooks";
-import { type Binding, FieldRow, SelectField, TextField } from "../../../ui/field";
+import { type Binding, FieldRow, TextField } from "../../../ui/field";
 import { Hint } from "../../../ui/status";
 import { ToggleGroup } from "../pickers";
+import { ZoneField } from "../zone-field";
 
 interface Schedule {
   /** The days on which it begins, comma-separated. */
@@ -27,36 +27,7 @@ const DAYS: Record<string, string> = {
 };
 const EVERY_DAY = Object.keys(DAYS).join();
 
-/** Chromium still uses these former names, which a broker without the package tzdata-legacy may not know. */
-const RENAMED_ZONES: Record<string, string> = {
-  "Africa/Asmera": "Africa/Asmara",
-  "America/Godthab": "America/Nuuk",
-  "America/Indianapolis": "America/Indiana/Indianapolis",
-  "America/Louisville": "America/Kentucky/Louisville",
-  "Asia/Calcutta": "Asia/Kolkata",
-  "Asia/Katmandu": "Asia/Kathmandu",
-  "Asia/Rangoon": "Asia/Yangon",
-  "Asia/Saigon": "Asia/Ho_Chi_Minh",
-  "Atlantic/Faeroe": "Atlantic/Faroe",
-  "Europe/Kiev": "Europe/Kyiv",
-  "Pacific/Enderbury": "Pacific/Kanton",
-  "Pacific/Ponape": "Pacific/Pohnpei",
-  "Pacific/Truk": "Pacific/Chuuk",
-};
-const ARGENTINE_ZONE = /^America\/(Buenos_Aires|Catamarca|Cordoba|Jujuy|Mendoza)$/;
-
-export function currentZoneName(zone: string): string {
-  return RENAMED_ZONES[zone] ?? zone.replace(ARGENTINE_ZONE, "America/Argentina/$1");
-}
-
 export function ScheduleFields({ schedule, bind }: { schedule: Schedule; bind(key: keyof Schedule): Binding }) {
-  const zones = useMemo(
-    () =>
-      Object.fromEntries(
-        ["UTC", ...Intl.supportedValuesOf("timeZone").map(currentZoneName).sort()].map((zone) => [zone, zone]),
-      ),
-    [],
-  );
   return (
     <>
       <ToggleGroup label="Begins on" choices={DAYS} {...bind("days")} />
@@ -64,7 +35,7 @@ export function ScheduleFields({ schedule, bind }: { schedule: Schedule; bind(ke
         <TextField label="From" type="time" required {...bind("begins")} />
         <TextField label="Until" type="time" required {...bind("ends")} />
       </FieldRow>
-      <SelectField label="Time zone" choices={zones} {...bind("zone")} />
+      <ZoneField {...bind("zone")} />
       {schedule.days && schedule.begins && schedule.ends && <Hint>{describeSchedule(schedule)}</Hint>}
     </>
   );

@@ -98,6 +98,7 @@ function SilenceRow({ silence }: { silence: ListedSilence }) {
         <h3>{comment || "No reason given"}</h3>
         {repeat && zone && <p>{describeSchedule(parseSchedule({ repeat, zone }))}</p>}
         {matchers.join() === ALL_ALERTS ? <Hint>All alerts except Heartbeat</Hint> : <CodeList texts={matchers} />}
+        {silence.covers_exporters && <Hint>Also covers local exporters</Hint>}
         <Hint>
           {silence.by} · {time}
           {alerts > 0 && (

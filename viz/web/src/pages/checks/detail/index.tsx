@@ -17,6 +17,7 @@ import { checkKey, fingerprintText, LIST_POLLING, labelTexts, latencyText, setti
 import { Address, CheckState } from "../status";
 import { CertificatesCard } from "./certificates-card";
 import { HistoryCards } from "./history-cards";
+import { MessageCard } from "./message-card";
 import { UptimeCard } from "./uptime-card";
 
 export default function CheckPage(): VNode {
@@ -49,6 +50,7 @@ function CheckCards({ check }: { check: ListedCheck }): VNode {
         <SummaryCard check={check} />
         <UptimeCard check={check} />
       </div>
+      {check.job && <MessageCard check={check} />}
       <CertificatesCard check={check} />
       <HistoryCards check={check} />
     </>

@@ -11,7 +11,7 @@ import { QueryView } from "../../../ui/query-view";
 import { Hint } from "../../../ui/status";
 import { HISTORY_DAYS, uptimeText } from "../listing";
 import { ResultBar } from "../status";
-import { type DayUptime, loadUptime, recentDays, totalShare } from "./uptime";
+import { type DayUptime, loadUptime, previousMonth, recentDays, totalShare } from "./uptime";
 
 const PERIOD_DAYS = [1, 7, 30, HISTORY_DAYS];
 const PAST_POLLING = { retryMs: 10_000 };
@@ -51,6 +51,10 @@ function UptimeFigures({ uptime }: { uptime: DayUptime[] }): VNode {
             <dd>{uptimeText(totalShare(uptime.slice(-count)))}</dd>
           </div>
         ))}
+        <div>
+          <dt class="hint">Last month</dt>
+          <dd>{uptimeText(totalShare(previousMonth(uptime)))}</dd>
+        </div>
       </dl>
       {cells.length > 1 && (
         <ResultBar

@@ -44,6 +44,16 @@ export async function loadUptime(check: CheckId, days: Day[], signal: AbortSigna
   return [...byEnd.values()];
 }
 
+/** Returns those of the consecutive `days` that are in the calendar month before that of the last one. */
+export function previousMonth<D extends Day>(days: D[]): D[] {
+  const monthOf = ({ startMs, endMs }: Day) => {
+    const noon = wallClock((startMs + endMs) / 2);
+    return noon.getUTCFullYear() * 12 + noon.getUTCMonth();
+  };
+  const today = days.at(-1);
+  return today ? days.filter((day) => monthOf(day) === monthOf(today) - 1) : [];
+}
+
 /** Returns the share of all samples that were successes, or null without samples. */
 export function totalShare(days: DayUptime[]): number | null {
   const samples = days.reduce((sum, day) => sum + day.samples, 0);
