@@ -188,6 +188,6 @@ test("editing a machine changes only the fields that differ", () => {
   const machine = { tags: ["eu", "old"], note: "spare", link: "https://wiki.example/a", address: "10.0.0.1" };
   const flags = (typed) => edit.changeFlags(edit.changesOf(machine, { ...edit.fieldsOf(machine), ...typed }));
   assert.deepEqual(flags({}), []);
-  assert.deepEqual(flags({ tags: "eu,, team=shop , eu" }), ["--add-tag=team=shop", "--remove-tag=old"]);
+  assert.deepEqual(flags({ tags: "eu,, team=shop , eu" }), ["--tag=team=shop", "--untag=old"]);
   assert.deepEqual(flags({ note: " ", link: "nas:5000" }), ["--note=", "--link=https://nas:5000"]);
 });

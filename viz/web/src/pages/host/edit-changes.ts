@@ -10,6 +10,8 @@ export interface MachineChanges extends Record<"note" | "link" | "group" | "addr
   remove_tag: string[];
 }
 
+const FLAG_NAMES: Record<string, string> = { add_tag: "tag", remove_tag: "untag" };
+
 export function fieldsOf({ tags = [], note = "", link = "", group = "", address = "" }: ListedMachine): MachineFields {
   return { tags: tags.join(", "), note, link, group, address };
 }
@@ -32,7 +34,7 @@ export function changesOf(machine: ListedMachine, typed: MachineFields): Machine
 /** The flags of `strobe hosts set`. With `=`, a value may be empty or begin with a dash. */
 export function changeFlags(changes: MachineChanges): string[] {
   return Object.entries(changes).flatMap(([name, values]) =>
-    [values ?? []].flat().map((value) => `--${name.replace("_", "-")}=${value}`),
+    [values ?? []].flat().map((value) => `--${FLAG_NAMES[name] ?? name}=${value}`),
   );
 }
 
