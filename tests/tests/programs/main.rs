@@ -27,6 +27,7 @@ mod liveness;
 mod local_targets;
 mod logs;
 mod long_selectors;
+mod meant;
 mod metrics;
 mod model;
 mod operator;
