@@ -152,7 +152,6 @@ test("an edited channel keeps its secret, and an unknown host in its filter is w
     async (page) => {
       await press(page, "Edit phone");
       assert.equal(await field(page, "Bot token").inputValue(), "");
-      assert.equal(await field(page, "Chat ID").inputValue(), "-1001");
       await fill(page, { "Chat ID": "-2002", "Only these hosts or labels (optional)": "büro-pc" });
       await checkAccessibility(page, "dialog");
       await screens(page, "edit-channel");

@@ -364,7 +364,8 @@ test("a job's printed commands record a run with the default certificate, and fa
     await checkLayouts(page, "job-certificate");
     await run(await page.getByText(/^cat > /).textContent());
 
-    await assert.rejects(run(report.replace("https://", "http://")));
+    // The retries after this refusal would take 31 s.
+    await assert.rejects(run(report.replace("https://", "http://").replace("--retry 5", "--retry 0")));
     await assert.rejects(run(report.replace(/\S+$/, `http://${plain.address}/moved`)), {
       code: CURL_TOO_MANY_REDIRECTS,
     });
@@ -508,7 +509,7 @@ async function checkLayouts(page, name, checkMore) {
     await page.setViewportSize({ width, height: 900 });
     await untilFitsWidth(page);
     await screenshot(page, `${name}-${width}-${colorScheme}`);
-    await checkAccessibility(page, ".sheet");
+    await checkAccessibility(page, ".sheet, dialog");
     await checkMore?.();
   }
 }
