@@ -159,7 +159,7 @@ test("an edited channel keeps its secret, and an unknown host in its filter is w
       await page.getByRole("dialog", { name: "Saved with a warning" }).getByText("büro-pc").waitFor();
       await confirm(page, "Close");
 
-      const row = page.locator(".entry", { hasText: "severity is critical and instance is büro-pc" });
+      const row = page.locator(".entry", { hasText: "instance is büro-pc and severity is critical" });
       await press(row, "Send a test");
       assert.equal((await arrives("/telegram", "-2002")).path, "/telegram/bot12:hidden/sendMessage");
     },
@@ -198,6 +198,7 @@ test("a weekly silence keeps its time zone, and an alert says until when it is m
 
       const nowMs = Date.now();
       const clock = (hours) => new Date(nowMs + hours * HOUR_MS).toISOString().slice(11, 16);
+      await writeNow([[{ __name__: "up", instance: "files-1" }, 1]]);
       await press(page, "Edit");
       for (const day of ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat"]) await press(page, day);
       await fill(page, { From: clock(9 - 1), Until: clock(9 + 1), Matchers: "files-1" });

@@ -227,13 +227,6 @@ test("a host is added with the copied command, compared with another, and retire
 
     await agent.kill("SIGTERM");
     await follow(page, "new");
-    await press(page, "Mark as not always on");
-    await sees(page, "new may be off without an alert.");
-    assert.match(await strobe.command("rules", "defaults"), /HostLost +on; not always on: new /);
-    await follow(page, "Fleet");
-    await page.locator(".host-card", { hasText: "not always on" }).getByRole("link", { name: "new" }).click();
-    await press(page, "Mark as always on");
-    await sees(page, "new raises an alert when it is down.");
     await press(page, "Retire new");
     await confirm(page, "Retire");
     await page.locator(".host-title .badge", { hasText: "Retired" }).waitFor();
@@ -332,6 +325,27 @@ test("without sign-in, the dialogs show commands that do the same", async (t) =>
   await visit("#/", act, { at: open.url, storageState: undefined });
 });
 
+test("a host that is marked as not always on has that tag on its card and in its row", async (t) => {
+  // The mark is a setting of a default rule, and the shared Strobe has none.
+  const open = await startStrobe({ args: AGENT });
+  t.after(open.stop);
+
+  const act = async (page) => {
+    await follow(page.locator(".host-card"), "own");
+    await press(page, "Mark as not always on");
+    await sees(page, "own may be off without an alert.");
+    assert.match(await open.command("rules", "defaults"), /HostLost +on; not always on: own /);
+
+    await follow(page, "Fleet");
+    await page.locator(".host-card", { hasText: "not always on" }).waitFor();
+    await field(page, "Table").check();
+    await follow(page.locator(".fleet tr", { hasText: "not always on" }), "own");
+    await press(page, "Mark as always on");
+    await sees(page, "own raises an alert when it is down.");
+  };
+  await visit("#/", act, { at: open.url, storageState: undefined });
+});
+
 test("a local link signs in this browser alone, which then edits and silences a host", async (t) => {
   const name = "büro, pc 🖥";
   const open = await startStrobe({ args: ["--default-rules", "false", "--set", `agent.instance=${name}`] });
@@ -355,7 +369,10 @@ test("a local link signs in this browser alone, which then edits and silences a 
     await page.locator("dialog .notice[data-tone=good]").waitFor();
     await confirm(page, "Close");
     await shows(page, ".next-steps li > :first-child", ["Add a channel", "Add a check", "Collect logs"]);
-    assert.deepEqual(await context.cookies(), []);
+
+    // Cookies reach every port. The only one is a constant that every visitor gets.
+    const cookies = (await context.cookies()).map((cookie) => `${cookie.name}=${cookie.value}`);
+    assert.deepEqual(cookies, ["strobe_page=1"]);
 
     await follow(page, name);
     await press(page, `Edit ${name}`);

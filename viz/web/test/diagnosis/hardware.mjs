@@ -64,7 +64,7 @@ test("the fleet leads to the faults of a host, whose odd sensors and ZFS cache a
   const act = async (page) => {
     await link(page, "1 host with faulty hardware").click();
     await link(page, "nas-3").waitFor({ state: "detached" });
-    await page.getByRole("row", { name: /nas-2 Up array degraded \+3 .* 25\.0 %/ }).waitFor();
+    await page.locator(".host-card", { hasText: /nas-2.*Up.*array degraded \+3.*Memory25\.0\s%/ }).waitFor();
 
     await link(page, "nas-2").click();
     await page.locator(".host-tile", { hasText: "32 GiB used" }).waitFor();
