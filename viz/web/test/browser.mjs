@@ -293,15 +293,11 @@ test("everything a chart draws comes by its one socket", async () =>
     await pickTime(page, "Last 15 minutes");
     await page.waitForURL(/range=15m/);
     await chartsLoaded(page);
+
+    // These serve the top bar, the header and the lists beside the charts.
+    const others = /^\/api\/(strobe\/v1\/(alerts.*|whoami|hosts|bursts|channels|rules\/defaults)|v1\/query_range)$/;
     assert.deepEqual(
-      [...new Set(asked)].filter(
-        (path) =>
-          path.startsWith("/api/") &&
-          !path.startsWith("/api/strobe/v1/alerts") &&
-          !["/api/strobe/v1/whoami", "/api/strobe/v1/hosts", "/api/strobe/v1/bursts", "/api/v1/query_range"].includes(
-            path,
-          ),
-      ),
+      [...new Set(asked)].filter((path) => path.startsWith("/api/") && !others.test(path)),
       [],
     );
   }));
@@ -516,7 +512,7 @@ test("dragging zooms every chart, the URL holds it, and a reload restores it", a
 
 test("lost and late hosts come first, and the filter narrows", async () => {
   await fleet.lostHost();
-  await visit("#/", async (page) => {
+  await visit(TABLE, async (page) => {
     await rows(page).first().waitFor();
     await fleet.agents["worker-11"].pauseDuring(() =>
       until("they are the first rows", async () => `${(await names(page)).slice(0, 2)}` === "worker-12,worker-11"),
