@@ -22,6 +22,7 @@ const UNAUDITED: &[&str] = &[
     "ask",
     "audit",
     "audit/entries",
+    "channels/added",
     "channels/export",
     "cluster/doctor",
     "cluster/copies",
@@ -288,13 +289,16 @@ fn whoami_says_only_whether_credentials_came() {
             "role": name, "identity": "ann", "address": address,
             "has_authorization": has_credentials, "has_cookie": has_credentials,
             "via": null, "only": null, "session": null, "has_password": false,
-            "sign_in": { "required": false, "needs_setup": true, "sso": null, "problem": null },
+            "sign_in": { "required": false, "needs_setup": true, "sso": null, "problem": null, "has_local_link": !is_owner },
             "may": {
                 "read": true, "write": true, "alerting": true, "rules": true,
                 "hosts": is_owner, "administer": is_owner,
             },
         });
-        assert_eq!(broker.json(role, "/api/strobe/v1/whoami"), wanted);
+        let mut found = broker.json(role, "/api/strobe/v1/whoami");
+        let command = found.as_object_mut().unwrap().remove("command").unwrap();
+        assert!(command["flags"].as_str().unwrap().starts_with("--dir /"), "{command}");
+        assert_eq!(found, wanted);
         assert_eq!(broker.ask(role, "POST", "/api/strobe/v1/whoami").status, 405);
     }
 }

@@ -124,7 +124,7 @@ pub(crate) fn run(command: &UserCommand) -> Result<String, String> {
             let answer =
                 parse_answer(&to.call("POST", "/api/strobe/v1/local-sign-in/link", "")?)?;
             Ok(link_text(
-                dashboard.as_deref().or(answer["dashboard"].as_str()),
+                dashboard.as_deref().or_else(|| answer["dashboard"].as_str()),
                 &cell(&answer["path"]),
             ))
         }

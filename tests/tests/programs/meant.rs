@@ -1,6 +1,6 @@
 //! Commands do what they seem to: each case is one that can succeed and still do something else.
 
-use crate::access::client::{HttpClient, now_ms, repeat};
+use crate::access::client::{HttpAnswer, HttpClient, now_ms, repeat};
 use crate::access::support::TestStrobe;
 use crate::logs::harness::Server;
 use serde_json::{Value, json};
@@ -11,16 +11,17 @@ use strobe_wire::schema::Labels;
 #[test]
 fn a_hosts_silence_and_that_of_its_exporters_are_one_thing() {
     let strobe = TestStrobe::start("meant-silences", &[]);
+    let admin = strobe.with_key(&strobe.create_key("admin", "administrator", ""));
     let exporter = [("__name__", "up"), ("instance", "127.0.0.1:9121"), ("agent_host", "web-2")];
     let host = [("__name__", "up"), ("instance", "web-2")];
-    strobe.http.write(&[Labels::of(&exporter), Labels::of(&host)], 1.0);
-    strobe.http.wait_for("/api/v1/query?query=count(up)", |answer| {
+    admin.write(&[Labels::of(&exporter), Labels::of(&host)], 1.0);
+    admin.wait_for("/api/v1/query?query=count(up)", |answer| {
         answer["data"]["result"][0]["value"][1] == "2"
     });
 
     // Alertmanager's API has each of the two, as the dispatcher does.
     let active = || {
-        let all = strobe.http.json("/api/v2/silences");
+        let all = admin.json("/api/v2/silences");
         let active = all.as_array().unwrap().iter().filter(|it| it["status"]["state"] == "active");
         let text = |it: &Value| format!("{} {}", it["matchers"][0]["name"], it["comment"]);
         let mut texts: Vec<_> = active.map(|it| text(it).replace('"', "")).collect();
@@ -28,7 +29,7 @@ fn a_hosts_silence_and_that_of_its_exporters_are_one_thing() {
         texts
     };
     let listed = || {
-        let list = strobe.http.json("silences?state=active");
+        let list = admin.json("silences?state=active");
         let [silence] = &list["silences"].as_array().unwrap()[..] else { panic!("{list}") };
         assert_eq!(silence["covers_exporters"], true);
         silence["id"].as_str().unwrap().to_owned()
@@ -39,7 +40,7 @@ fn a_hosts_silence_and_that_of_its_exporters_are_one_thing() {
 
     let id = listed();
     let edit = [("id", &*id), ("filter", "instance=web-2"), ("comment", "more"), ("by", "me")];
-    strobe.http.post("silences", &[&edit[..], &[("duration", "1 day")]].concat()).json();
+    admin.post("silences", &[&edit[..], &[("duration", "1 day")]].concat()).json();
     assert_eq!(active(), ["agent_host more", "instance more"]);
 
     strobe.command(&["silence", "expire", &listed()]).unwrap();
@@ -47,7 +48,7 @@ fn a_hosts_silence_and_that_of_its_exporters_are_one_thing() {
 
     let save = |word| {
         let fields = [("word", word), ("duration", "1h"), ("by", "me"), ("comment", "why")];
-        strobe.http.post("silences", &fields).json()
+        admin.post("silences", &fields).json()
     };
     let known = save("HostLost");
     assert_eq!(known["matchers"], json!([r#"alertname="HostLost""#]));
@@ -65,9 +66,10 @@ fn setting_a_detail_keeps_the_others_also_over_a_restart() {
     set(&["--link", "https://wiki.test/db-1"]).unwrap();
     set(&["--link", "javascript:alert(1)"]).unwrap_err();
 
+    assert!(strobe.broker.terminate());
     strobe.restart();
-    let host = strobe.http.json("hosts")["hosts"][0].clone();
-    let details = ["address", "tags", "note", "link"].map(|name| host["target"][name].clone());
+    let host = strobe.owner("GET", "hosts", &[]).json()[0].clone();
+    let details = ["address", "tags", "note", "link"].map(|name| host[name].clone());
     assert_eq!(
         json!(details),
         json!(["127.0.0.1", ["db", "team=shop"], "Rack 4 🙂", "https://wiki.test/db-1"]),
@@ -88,7 +90,7 @@ fn a_host_whose_name_is_in_no_dns_is_checked_at_its_agents_address() {
     // The resolver refuses a label of this length without asking a server.
     let name = "x".repeat(64);
     let _agent = server.agent(&folder, &name, &[]);
-    http.wait_for("hosts", |list| list["hosts"][0]["state"] == "fresh");
+    http.wait_for("hosts", |list| list[0]["state"] == "fresh");
 
     let service = TcpListener::bind("127.0.0.1:0").unwrap();
     let check = format!("tcp:{}", service.local_addr().unwrap().port());
@@ -96,7 +98,8 @@ fn a_host_whose_name_is_in_no_dns_is_checked_at_its_agents_address() {
     let (is_done, _, why) =
         run("strobe", &["checks", "add", &check, "--host", &name, "--interval=1s", "--dir", dir]);
     assert!(is_done, "{why}");
-    http.wait_for("checks", |list| list["checks"][0]["state"] == "up");
+    let is_up = |answer: &HttpAnswer| answer.text.contains(r#""state":"up""#);
+    repeat(|| http.get("checks"), is_up);
 }
 
 #[test]
@@ -105,7 +108,7 @@ fn the_end_of_a_jobs_message_is_kept_for_those_who_may_see_the_job() {
     let add = ["checks", "add", "--every", "1 day", "Nightly backup", "--label", "team=shop"];
     let said = strobe.command(&add).unwrap();
     let url = said.split_whitespace().find(|word| word.contains("/ping/")).unwrap();
-    let path = &url[url.find("/api/").unwrap()..];
+    let path = url.split_at(url.find("/api/").unwrap()).1;
 
     let body = format!("first words {}\n3 files copied\n", ".".repeat(100_000));
     assert_eq!(strobe.http.send(&format!("POST {path}/0"), &[], body.as_bytes()).status, 200);
@@ -113,7 +116,7 @@ fn the_end_of_a_jobs_message_is_kept_for_those_who_may_see_the_job() {
     let query = escape(r#"{service_name="strobe-job"}"#);
     let ask = format!("/loki/api/v1/query_range?query={query}&end={}000000", now_ms() + 60_000);
     let streams_of = |team: &str| {
-        let key = strobe.create_key(team, "viewer", &format!("team={team}"));
+        let key = strobe.create_key(team, "viewer", &format!("team={team:?}"));
         strobe.with_key(&key).json(&ask)["data"]["result"].clone()
     };
     let streams = streams_of("shop");
