@@ -29,6 +29,11 @@ pub(crate) fn json_fields(line: &[u8]) -> impl Iterator<Item = RawField<'_>> {
     })
 }
 
+/// Returns the value of one field of a JSON object.
+pub(crate) fn member<'a>(object: &'a [u8], name: &[u8]) -> Option<&'a [u8]> {
+    json_fields(object).find(|field| field.name == name).map(|field| field.value)
+}
+
 pub(crate) fn logfmt_fields(mut rest: &[u8]) -> impl Iterator<Item = RawField<'_>> {
     std::iter::from_fn(move || {
         let LogfmtPair { key, value, is_quoted } =

@@ -3,8 +3,32 @@
 //! A level's name counts only where a logger would put it: in a field, in brackets, in capitals or before a colon, and
 //! before the message begins. Two ordinary words in a row are taken as the beginning of the message.
 
-use crate::fields::{RawField, json_fields, logfmt_fields};
+use crate::fields::{RawField, json_fields, logfmt_fields, member};
 use strobe_wire::logs::LogLevel;
+
+/// The level in the fields of a line that have been read.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct FieldLevel {
+    pub(crate) level: LogLevel,
+    /// Whether later fields cannot change it.
+    pub(crate) is_final: bool,
+}
+
+impl FieldLevel {
+    /// Takes the first level, unless that is a number and the line names it too. 20 is debug in pino, but info in Python.
+    pub(crate) fn read(&mut self, field: &RawField<'_>, line: &[u8]) {
+        let has_number = self.level != LogLevel::Unknown;
+        if self.is_final || has_number && !NAME_KEYS.contains(&field.name) {
+            return;
+        }
+        let level = field_level(field);
+        if level != LogLevel::Unknown {
+            let is_named = || NAME_KEYS.iter().any(|key| memchr::memmem::find(line, key).is_some());
+            let is_number = field.value.first().is_some_and(u8::is_ascii_digit);
+            *self = Self { level, is_final: !is_number || !is_named() };
+        }
+    }
+}
 
 /// Returns the level that a name or a single letter stands for, in any case.
 #[must_use]
@@ -23,9 +47,13 @@ pub(crate) fn field_level(field: &RawField<'_>) -> LogLevel {
         // MongoDB.
         b"s" if field.is_quoted && field.value.len() == 1 => level_of_value(field.value),
         // The Elastic Common Schema, nested.
-        b"log" if !field.is_quoted => json_fields(field.value)
-            .find(|inner| inner.name == b"level")
-            .map_or(LogLevel::Unknown, |inner| level_of_value(inner.value)),
+        b"log" if !field.is_quoted => {
+            member(field.value, b"level").map_or(LogLevel::Unknown, level_of_value)
+        }
+        // loguru.
+        b"record" if !field.is_quoted => member(field.value, b"level")
+            .and_then(|level| member(level, b"name"))
+            .map_or(LogLevel::Unknown, level_of_name),
         _ => LogLevel::Unknown,
     }
 }
@@ -48,7 +76,7 @@ pub(crate) fn level_in_text(line: &[u8]) -> LogLevel {
         // A header may be followed by JSON or logfmt.
         let level = match word {
             [] => break,
-            [b'{', b'"', ..] => return first_level(&mut json_fields(rest)),
+            [b'{', b'"', ..] => return first_level(&mut json_fields(rest), rest),
             [b'I' | b'W' | b'E' | b'F', date @ ..] if is_klog_date(date, after) => {
                 return level_of_value(word.get(..1).unwrap_or_default());
             }
@@ -58,7 +86,7 @@ pub(crate) fn level_in_text(line: &[u8]) -> LogLevel {
             b"LOG:" if after.starts_with(b"  ") => LogLevel::Info,
             // zap's console format.
             _ if is_after_tab && after.starts_with(b"\t") => level_of_name(word),
-            _ if word.contains(&b'=') => first_level(&mut logfmt_fields(rest)),
+            _ if word.contains(&b'=') => first_level(&mut logfmt_fields(rest), rest),
             _ if is_in_sentence && is_capitals(word) => LogLevel::Unknown,
             _ => level_in_word(word, !is_prose(previous)),
         };
@@ -132,9 +160,15 @@ fn level_in_word(word: &[u8], may_begin_message: bool) -> LogLevel {
     LogLevel::Unknown
 }
 
-fn first_level(fields: &mut dyn Iterator<Item = RawField<'_>>) -> LogLevel {
-    let mut levels = fields.map(|field| field_level(&field));
-    levels.find(|&level| level != LogLevel::Unknown).unwrap_or_default()
+fn first_level(fields: &mut dyn Iterator<Item = RawField<'_>>, line: &[u8]) -> LogLevel {
+    let mut found = FieldLevel::default();
+    for field in fields {
+        found.read(&field, line);
+        if found.is_final {
+            break;
+        }
+    }
+    found.level
 }
 
 /// Where a level is known to be, it may also be a letter, or a number of pino and Bunyan.
@@ -187,6 +221,7 @@ fn is_capitals(name: &[u8]) -> bool {
     name.iter().all(u8::is_ascii_uppercase)
 }
 
+const NAME_KEYS: [&[u8]; 2] = [b"levelname", b"level_name"];
 const HEADER_WORDS_MAX: usize = 10;
 const WORD_BYTES_MAX: usize = 128;
 const ESCAPE: u8 = 0x1b;

@@ -49,6 +49,9 @@ pub(crate) enum TraceState {
     RustHeader,
     RustMessage,
     RustFrames,
+    /// An exception and its message, before its frames.
+    RubyHeader,
+    RubyFrames,
 }
 
 /// Finds stack traces among lines that come one by one, as those of the journal do.
@@ -58,7 +61,7 @@ pub struct TraceDetector(TraceState);
 impl TraceDetector {
     /// Returns the role of the next line. Only a trace, a warning or an error is `First`, and so worth waiting after.
     pub fn advance(&mut self, text: &[u8]) -> LineRole {
-        let LineHeader { time, level } = LineHeader::detect(text);
+        let LineHeader { time, level, .. } = LineHeader::detect(text);
         // JavaScript's errors have no package, so only their frames show what they are.
         let may_go_on = |state: TraceState| {
             state.is_trace() || level >= LogLevel::Warn || leading_name(text).ends_with(b"Error")
@@ -110,6 +113,8 @@ impl TraceState {
             Some(Self::GoFrames)
         } else if text.starts_with(b"thread '") && contains(text, b" panicked at ") {
             Some(if text.ends_with(b":") { Self::RustHeader } else { Self::RustMessage })
+        } else if is_ruby_error(text) || is_rails_exception(text) {
+            Some(Self::RubyHeader)
         } else {
             None
         }
@@ -132,6 +137,11 @@ impl TraceState {
             Self::RustMessage | Self::RustFrames | Self::PythonFrames if is_indented => *self,
             Self::GoHeader | Self::GoFrames if text.starts_with(b"\t") => *self,
             _ if is_indented && is_java_frame(trimmed) => Self::JavaFrames,
+            _ if line.level == LogLevel::Unknown && is_ruby_frame(trimmed) => Self::RubyFrames,
+
+            // The cause of an error follows its frames, in the same form.
+            Self::RubyFrames if is_ruby_error(text) => Self::RubyHeader,
+            Self::RubyFrames if is_indented => Self::RubyFrames,
 
             Self::JavaHeader | Self::JavaFrames if text.starts_with(b"Caused by: ") => {
                 Self::JavaHeader
@@ -160,6 +170,9 @@ impl TraceState {
                 let may_be_about_error = level == LogLevel::Unknown || level >= LogLevel::Warn;
                 match Self::opened_by(text) {
                     Some(Self::JavaHeader) if is_exception(text) => Self::JavaHeader,
+                    Some(Self::RubyHeader) if may_be_about_error && is_rails_exception(text) => {
+                        Self::RubyHeader
+                    }
                     Some(trace @ (Self::PythonFrames | Self::GoFrames)) if may_be_about_error => {
                         trace
                     }
@@ -173,7 +186,7 @@ impl TraceState {
             }
 
             // The message of an exception or a panic may have several lines.
-            Self::JavaHeader | Self::GoHeader | Self::RustMessage
+            Self::JavaHeader | Self::GoHeader | Self::RustMessage | Self::RubyHeader
                 if line.level == LogLevel::Unknown
                     && !text.starts_with(b"{\"")
                     && Self::opened_by(text).is_none() =>
@@ -232,6 +245,31 @@ fn is_go_detail(text: &[u8]) -> bool {
 fn is_rust_detail(text: &[u8]) -> bool {
     text == b"stack backtrace:"
         || (text.starts_with(b"note: ") && contains(text, b"RUST_BACKTRACE"))
+}
+
+/// `app.rb:7:in 'Shop#pay'`, perhaps after `from` or a gem's name. Before Ruby 3.4, the first quote is a backtick.
+fn is_ruby_frame(text: &[u8]) -> bool {
+    text.ends_with(b"'") && ruby_method(text).is_some_and(|method| !contains(method, b"': "))
+}
+
+/// `app.rb:7:in 'Shop#pay': declined (RuntimeError)`, as Ruby prints an error that nothing has rescued.
+fn is_ruby_error(text: &[u8]) -> bool {
+    text.ends_with(b")") && ruby_method(text).is_some_and(|method| contains(method, b"': "))
+}
+
+/// Returns what follows the opening quote of a frame's method.
+fn ruby_method(text: &[u8]) -> Option<&[u8]> {
+    let (place, after) = text.split_at(memchr::memmem::find(text, b":in ")?);
+    let [b'`' | b'\'', method @ ..] = after.strip_prefix(b":in ")? else { return None };
+    place.last().is_some_and(u8::is_ascii_digit).then_some(method)
+}
+
+/// `ActiveRecord::RecordNotFound (message):`
+fn is_rails_exception(text: &[u8]) -> bool {
+    let is_name = |byte: &&u8| byte.is_ascii_alphanumeric() || **byte == b':';
+    text.ends_with(b"):")
+        && text.first().is_some_and(u8::is_ascii_uppercase)
+        && text.split_at(text.iter().take_while(is_name).count()).1.starts_with(b" (")
 }
 
 fn leading_name(text: &[u8]) -> &[u8] {

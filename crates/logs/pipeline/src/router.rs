@@ -8,7 +8,7 @@ use crate::lines::RawLine;
 use crate::partial::{ContainerStream, NextPiece, PieceOrigin};
 use crate::records::{PlacedLine, RecordBuilder};
 use crate::state::{FormatGuess, ResumePoint};
-use crate::timestamp::{ParsedTime, WriterZone};
+use crate::timestamp::{ParsedTime, UsualTimeKey, WriterZone};
 use std::sync::Arc;
 use strobe_wire::logs::EntryMarks;
 
@@ -20,6 +20,7 @@ pub(crate) struct LineRouter {
     plain: RecordBuilder,
     container: Option<Box<ContainerStreams>>,
     counts: DecoderCounts,
+    time_key: UsualTimeKey,
     pub(crate) hints: TimeHints,
 }
 
@@ -38,6 +39,7 @@ impl LineRouter {
             plain,
             container: None,
             counts: DecoderCounts::default(),
+            time_key: UsualTimeKey::default(),
             hints: TimeHints::default(),
         }
     }
@@ -58,7 +60,7 @@ impl LineRouter {
         let beginning = bytes.get(..LOOK_AHEAD_BYTES).unwrap_or(bytes);
         for line in beginning.split_inclusive(|&byte| byte == b'\n') {
             let Some(line) = line.strip_suffix(b"\n") else { return };
-            if let Some(time) = LineHeader::read(&self.config, line).time
+            if let Some(time) = LineHeader::likeliest_time(&self.config, line)
                 && self.point.clock.try_set(self.with_zone(time, times), &self.config.zone, times)
             {
                 return;
@@ -238,7 +240,10 @@ impl LineRouter {
         let header = LineHeader::read(&self.config, line.text);
         let time = match self.plain.slow_query_line(line.text, header.time.is_some()) {
             Some(in_query) if self.config.detects_timestamps() => in_query.time,
-            _ => header.time,
+            _ => header.chosen_time(line.text, &mut self.time_key, |time| {
+                let time = self.hints.zone_offset_s.map_or(time, |offset_s| time.in_zone(offset_s));
+                self.point.clock.fit_of(time, &self.config.zone, times)
+            }),
         };
         let time = time.map(|time| self.with_zone(time, times));
         let clock = &mut self.point.clock;

@@ -51,6 +51,20 @@ fn go_panics_are_one_record() {
 }
 
 #[test]
+fn ruby_traces_are_one_record() {
+    check(&[
+        "I, [2026-01-02T03:04:05.678000 #7]  INFO -- : started",
+        "a.rb:3:in 'Shop#pay': undefined method 'x' for nil (NoMethodError)\n\n  nil.x\n     ^^\n\
+         \tfrom a.rb:7:in 'block in <main>'\n\t ... 9 levels...\na.rb:2:in `f': inner (IOError)\n\tfrom a.rb:1:in `<main>'",
+        "restarting",
+        "E, [2026-01-02T03:04:06.000000 #7] ERROR -- : declined (RuntimeError)\n/a/b.rb:3:in 'pay'\n/a/b.rb:9:in '<main>'",
+        "F, [2026-01-02T03:04:07.000000 #7] FATAL -- :   \nActiveRecord::RecordNotFound (no user):\n  \n\
+         app/controllers/users_controller.rb:4:in `show'\nactionpack (7.1.0) lib/metal.rb:6:in `send_action'",
+        "WARN deprecated call at a.rb:3:in 'pay'",
+    ]);
+}
+
+#[test]
 fn rust_panics_are_one_record() {
     check(&[
         "thread 'main' (7) panicked at src/main.rs:2:5:\nassertion failed\n  left: 1\n right: 2\nstack backtrace:\n   \

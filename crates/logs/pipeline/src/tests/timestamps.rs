@@ -47,6 +47,10 @@ fn the_common_forms_are_detected() {
         "1767323045.678 12 10.0.0.1 TCP_MISS",
         "type=SYSCALL msg=audit(1767323045.678:9): x",
         r#"{"time":1767323045678}"#,
+        r#"{"kind":"Event","requestReceivedTimestamp":"2026-01-02T03:00:00Z","stageTimestamp":"2026-01-02T03:04:05.678000Z"}"#,
+        r#"{"instant":{"epochSecond":1767323045,"nanoOfSecond":678000000},"level":"INFO"}"#,
+        r#"{"start_time":"2026-01-02T03:04:05.678Z","response_flags":"-"}"#,
+        r#"{"text":"x","record":{"elapsed":{"seconds":1.5},"time":{"repr":"…","timestamp":1767323045.678}}}"#,
         r#"{"time":"1767323045678000"}"#,
         r#"{"msg":"\\","@timestamp": "2026-01-02T03:04:05.678Z"}"#,
         r#"{"t":{"$date":"2026-01-02T03:04:05.678+00:00"}}"#,
@@ -60,8 +64,32 @@ fn the_common_forms_are_detected() {
 }
 
 #[test]
+fn the_loggers_time_wins_over_other_fields() {
+    const OTHER: &str = "2025-12-31T00:00:00Z";
+    let keys = ["@timestamp", "ts", "time", "timestamp", "t", "datetime"];
+    for (own_rank, own) in keys.into_iter().enumerate() {
+        for (rank, other) in keys.into_iter().enumerate().filter(|(_, other)| *other != own) {
+            let plain = format!("{{\"{own}\":\"{NOW}\"}}\n");
+            for line in [
+                format!("{{\"{other}\":\"{OTHER}\",\"msg\":\"x\",\"{own}\":\"{NOW}\"}}\n"),
+                format!("{own}={NOW} msg=x {other}={OTHER}\n"),
+            ] {
+                let mut live = Reading::new(&PipelineOptions::default());
+                live.times.is_live = true;
+                assert_eq!(live.push(line.repeat(6)).flush().times(), [NOW; 6], "new: {line}");
+                assert_eq!(read(format!("{plain}{}", line.repeat(6))).times(), [NOW; 7], "{line}");
+                if own_rank < rank {
+                    assert_eq!(read(&line).times(), [NOW], "alone: {line}");
+                }
+            }
+        }
+    }
+}
+
+#[test]
 fn a_date_in_a_message_is_not_the_time() {
     for line in [
+        r#"{"msg":"booked","start_time":"2026-01-02T03:04:05Z"}"#,
         "expires 2026-01-02T03:04:05Z",
         "last seen [02/Jan/2026:03:04:05 +0000]",
         "user=a expires=2026-01-02T03:04:05Z",

@@ -3,6 +3,7 @@
 //! A line's own timestamp is completed with the source's zone and the nearest year. A line without one gets the time of
 //! the line before it in a backlog, so that it keeps its place, and the read time when it is live.
 
+use super::keys::TimeFit;
 use super::parse::{CivilTime, NS_PER_SECOND, ParsedTime};
 use crate::entry::ReadTimes;
 use crate::entry::UnwatchedWrites;
@@ -81,6 +82,16 @@ impl LineClock {
         }
         *self = before;
         LineStamp { is_restamped: true, ..self.stamp(None, zone, times) }
+    }
+
+    /// Judges one of several times in a line.
+    pub(crate) fn fit_of(&self, own: ParsedTime, zone: &TimeZone, times: ReadTimes) -> TimeFit {
+        let Resolution::Plausible(time_ns) = self.resolve(own, zone, times) else {
+            return TimeFit::Impossible;
+        };
+        let is_present =
+            times.is_live && (time_ns - times.now_ns).abs() / NS_PER_SECOND < DISORDER_S_MAX;
+        if is_present { TimeFit::Present } else { TimeFit::Possible }
     }
 
     /// Returns whether the last timestamp was read before `since_ns`.

@@ -3,8 +3,7 @@
 //! It is at the start, after a few things that only a header has, in an access log's brackets, or in a field with a known
 //! name. A date anywhere else is part of the message. The first bytes select the parser, so no form is tried in vain.
 
-use super::parse::{ParsedTime, is_word_end, parse_value, take_date, take_day_first, take_epoch};
-use crate::fields::{RawField, json_fields};
+use super::parse::{ParsedTime, is_word_end, take_date, take_day_first, take_epoch};
 use crate::level::parse_level;
 use strobe_wire::logs::LogLevel;
 
@@ -38,22 +37,6 @@ pub(crate) fn find_leading(line: &[u8]) -> Option<LeadingTime<'_>> {
         start = after;
     }
     find_in_access_log(line)
-}
-
-/// Returns the time if this is a field that holds the line's.
-pub(crate) fn field_time(field: &RawField<'_>) -> Option<ParsedTime> {
-    match field.name {
-        // MongoDB.
-        b"t" if field.value.starts_with(b"{") => {
-            parse_value(json_fields(field.value).next()?.value)
-        }
-        b"time" | b"ts" | b"t" | b"timestamp" | b"@timestamp" | b"@t" | b"datetime"
-        | b"asctime" | b"time_local" | b"time_iso8601" | b"timeMillis" | b"Time" | b"Timestamp"
-        | b"_time" => parse_value(field.value),
-        // auditd.
-        b"msg" => take_epoch(&mut field.value.strip_prefix(b"audit(")?).map(ParsedTime::EpochNs),
-        _ => None,
-    }
 }
 
 /// Skips one thing that may come before a timestamp.

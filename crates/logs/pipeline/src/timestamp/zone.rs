@@ -32,7 +32,11 @@ impl WriterZone {
     #[must_use]
     pub fn of_file_end(config: &PipelineConfig, end: &[u8], modified_ns: i64) -> Option<Self> {
         let mut lines = end.rsplit(|&byte| byte == b'\n').take(SEARCHED_LINES_MAX);
-        Self::of(config, lines.find_map(|line| LineHeader::read(config, line).time)?, modified_ns)
+        Self::of(
+            config,
+            lines.find_map(|line| LineHeader::likeliest_time(config, line))?,
+            modified_ns,
+        )
     }
 
     pub(crate) fn of(config: &PipelineConfig, time: ParsedTime, written_ns: i64) -> Option<Self> {

@@ -98,6 +98,7 @@ impl LineParser {
         }
 
         let mut has_room = found.fields.len() <= FIELDS_MAX;
+        let mut has_named_level = false;
         for field in &found.fields {
             let own_name = found.name_of(field);
             name.clone_from(&self.prefix);
@@ -111,8 +112,11 @@ impl LineParser {
                 value = unescape(value, unescaped);
             }
             let level = field_level(&RawField { name: name.as_bytes(), value, is_quoted: true });
-            if level != LogLevel::Unknown && name != "s" {
+            // A name outranks a number, which loggers count differently.
+            let is_name = !value.first().is_some_and(u8::is_ascii_digit);
+            if level != LogLevel::Unknown && name != "s" && (is_name || !has_named_level) {
                 line.level = level;
+                has_named_level = is_name;
             }
 
             let origin = offset.map(|offset| offset + field.value.start..offset + field.value.end);
