@@ -136,7 +136,9 @@ pub(crate) fn check_files(file: Option<PathBuf>, config: Option<PathBuf>) -> Res
     let mut own_warnings = Vec::new();
     let [prometheus, aggregator] = match file {
         Some(path) if strobe_broker::is_aggregator_config(&path) => [None, Some(path)],
-        Some(path) if path.extension().is_none_or(|end| end != "toml") => [Some(path), None],
+        Some(path) if path.extension().is_none_or(|end| !end.eq_ignore_ascii_case("toml")) => {
+            [Some(path), None]
+        }
         toml => {
             let loaded = LoadedSettings::load(toml.or(config).as_deref(), &[])?;
             loaded.check()?;

@@ -27,8 +27,8 @@ pub use pipelines::{DIGEST_WANTS_PIPELINES, PIPELINES};
 
 use crate::ids::HostId;
 use crate::message::Hello;
-use crate::settings::file::{self, with_line_feeds};
 use crate::settings::lists::{append_item, pair};
+use crate::settings::{as_typed, file};
 use crate::settings::{
     boolean, duration_ms, duration_within, labels, nearest, size_bytes, size_within,
 };
@@ -128,7 +128,7 @@ impl FleetConfig {
     /// # Errors
     /// The first thing that is wrong with it.
     pub fn read(text: &str) -> Result<Self, FleetError> {
-        let text = &*with_line_feeds(text);
+        let text = &*as_typed(text);
         let parser = FleetConfigParser { text };
         if TEXT_BYTES_MAX < text.len() {
             return Err(parser.error_at(0, "", &format!("more than {TEXT_BYTES_MAX} bytes")));

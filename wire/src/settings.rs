@@ -6,11 +6,14 @@
 
 pub(crate) mod file;
 pub(crate) mod lists;
+mod pasted;
 mod units;
 mod value;
 
-#[doc(hidden)]
 pub use lists::list_items;
+#[doc(hidden)]
+#[doc(hidden)]
+pub use pasted::as_typed;
 #[doc(hidden)]
 pub use units::prometheus_duration_ms;
 pub use units::{duration_ms, duration_within, size_bytes, size_within};

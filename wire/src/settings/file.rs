@@ -2,7 +2,7 @@
 
 use super::SettingsError;
 use super::lists::pair;
-use std::borrow::Cow;
+use super::pasted::as_typed;
 use toml::de::{DeTable, DeValue};
 
 /// One key of a file, or one item of its list or table.
@@ -23,7 +23,7 @@ pub(super) fn read_entries(
     text: &str,
     is_key: &dyn Fn(&str) -> bool,
 ) -> Result<Vec<FileEntry>, SettingsError> {
-    let text = &*with_line_feeds(text);
+    let text = &*as_typed(text);
 
     // The parser reports byte offsets, but messages name lines.
     let line_starts: Vec<usize> = text.match_indices('\n').map(|(at, _)| at + 1).collect();
@@ -42,11 +42,6 @@ pub(super) fn read_entries(
 /// Formats a location, such as `strobe.toml, line 3`.
 pub(super) fn location(path: &str, line: usize) -> String {
     format!("{path}, line {line}")
-}
-
-/// Converts the line ends of a text that has carriage returns alone, which TOML does not allow.
-pub(crate) fn with_line_feeds(text: &str) -> Cow<'_, str> {
-    if text.contains('\n') { Cow::Borrowed(text) } else { Cow::Owned(text.replace('\r', "\n")) }
 }
 
 struct TableReader<'a> {

@@ -61,7 +61,8 @@ impl PipelineSet {
         check: fn(&TomlValue<'_>) -> Result<(), PipelineSetError>,
     ) -> Result<Self, PipelineSetError> {
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-        let text = &text.replace("\r\n", "\n").replace('\r', "\n");
+        let text = text.replace("\r\n", "\n").replace('\r', "\n");
+        let text = &*strobe_wire::settings::as_typed(&text);
         let document = DeTable::parse(text).map_err(|error| PipelineSetError {
             line: line_at(text, error.span().map_or(0, |span| span.start)),
             key: "TOML".to_owned(),
