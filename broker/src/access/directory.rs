@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use strobe_cluster::AgreedState;
 use strobe_cluster::kinds::{RecordWrite, accounts};
+use strobe_promql::LabelScope;
 
 /// A copy of the agreed records. Parsing them is left for later, so the control plane is not held up.
 pub(crate) struct StoredAccounts {
@@ -96,6 +97,16 @@ impl AccountDirectory {
     /// Returns the users or the keys, ordered by name.
     pub(crate) fn all(&self, kind: AccountKind) -> impl Iterator<Item = &Arc<AccountGrant>> {
         self.accounts.range(vec![kind.tag()]..vec![kind.tag() + 1]).map(|(_, account)| account)
+    }
+
+    /// Returns the distinct scopes of the users and keys that are limited by labels.
+    pub(crate) fn limited_scopes(&self) -> Vec<LabelScope> {
+        let scopes = self.accounts.values().map(|account| &account.scope);
+        let distinct: BTreeMap<_, _> = scopes
+            .filter(|scope| scope.is_limited())
+            .map(|scope| (scope.as_str(), scope))
+            .collect();
+        distinct.into_values().cloned().collect()
     }
 
     /// Returns when a user of this name was last removed, or 0.

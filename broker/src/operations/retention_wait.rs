@@ -7,7 +7,7 @@ use super::config_history::{version_before, version_text};
 use crate::cluster::ConfigVersions;
 use serde::{Deserialize, Serialize};
 use strobe_cluster::kinds::versions::{ConfigVersion, VersionStage};
-use strobe_log_store::{LogStoreConfig, RetentionRule};
+use strobe_log_store::{LEVEL_LABEL, LogStoreConfig, PARSED_LEVEL_LABEL, RetentionRule};
 use strobe_store::{HeldRetention, LabelMatcher};
 use strobe_wire::fleet_config::FleetConfig;
 
@@ -19,6 +19,9 @@ pub(super) struct RetentionWait {
     pub(super) version: u64,
     /// Each with the trusted time until which it holds.
     earlier: Vec<(Retentions, i64)>,
+    /// Unset in the record of a version whose rules disregarded a level in a line's metadata.
+    #[serde(default)]
+    has_given_levels: bool,
 }
 
 /// All that decides when samples and lines expire.
@@ -44,15 +47,21 @@ impl RetentionWait {
     pub(super) fn new(present: &Retentions, version: u64, has_logs: bool) -> Self {
         let mut present = present.clone();
         if has_logs {
-            present.log_rules.retain(|(matchers, _)| {
-                matchers.iter().all(|matcher| matcher.name != strobe_log_store::LEVEL_LABEL)
-            });
+            present
+                .log_rules
+                .retain(|(matchers, _)| matchers.iter().all(|matcher| matcher.name != LEVEL_LABEL));
         }
-        Self { present, version, earlier: Vec::new() }
+        Self { present, version, earlier: Vec::new(), has_given_levels: true }
     }
 
     /// Takes the retention that is set now.
     pub(super) fn follow(&mut self, now: Retentions, order: WaitOrder, now_ms: i64) {
+        // What such a version meant by its rules is a retention of its own, which may be longer for some lines.
+        if !std::mem::replace(&mut self.has_given_levels, true) {
+            let earlier = self.earlier.iter_mut().map(|(retention, _)| retention);
+            earlier.chain([&mut self.present]).for_each(Retentions::disregard_given_levels);
+        }
+
         let former = std::mem::replace(&mut self.present, now);
         let is_replaced = former != self.present;
         self.earlier.retain(|(retention, until_ms)| {
@@ -115,6 +124,13 @@ impl Retentions {
             })
         });
         shortens_logs || self.samples.outlasts(other.samples)
+    }
+
+    fn disregard_given_levels(&mut self) {
+        let matchers = self.log_rules.iter_mut().flat_map(|(matchers, _)| matchers);
+        for matcher in matchers.filter(|matcher| matcher.name == LEVEL_LABEL) {
+            PARSED_LEVEL_LABEL.clone_into(&mut matcher.name);
+        }
     }
 
     fn log_config(&self) -> LogStoreConfig {
@@ -198,6 +214,22 @@ mod tests {
             (logs(30, &[("dev", 2), ("audit", 365)]), true),
         ] {
             assert_eq!(before.outlasts(&after), is_shorter, "{after:?}");
+        }
+    }
+
+    #[test]
+    fn rules_for_levels_keep_their_old_meaning_for_a_day_after_an_upgrade() {
+        let mut by_level = logs(30, &[("ERROR", 2)]);
+        by_level.log_rules[0].0[0].name = LEVEL_LABEL.into();
+        for (present, waits) in [(by_level, true), (logs(30, &[("dev", 2)]), false)] {
+            let saved = serde_json::json!({ "present": present, "version": 0, "earlier": [] });
+            let mut wait: RetentionWait = serde_json::from_value(saved).unwrap();
+            wait.follow(present.clone(), WaitOrder::Wait, 0);
+            wait.follow(present.clone(), WaitOrder::Wait, 1000);
+            assert_eq!(wait.until_ms(), waits.then_some(WAIT_MS));
+
+            wait.follow(present, WaitOrder::Wait, WAIT_MS);
+            assert_eq!(wait.held_for_logs().len(), 1);
         }
     }
 

@@ -2,11 +2,16 @@
 //!
 //! Values that are known stay labels, and only new ones are demoted. A value is forgotten after one to two hours
 //! without use. A stream lists what was demoted from it in [`DEMOTED_LABEL`], from which queries warn.
+//!
+//! Rules and rights select by labels, and cannot see metadata. So a label stays if the stream owes it its retention,
+//! its durability, or a reader.
 
+use crate::logs::redis::gated_writer::GatedLogWriter;
 use foldhash::fast::RandomState;
 use std::collections::{HashMap, HashSet};
 use std::hash::BuildHasher;
 use strobe_formats::log_push::{PushedStream, SERVICE_NAME};
+use strobe_promql::LabelScope;
 use strobe_wire::limits::LABEL_VALUE_BYTES_MAX;
 use strobe_wire::logs::{
     ENTRY_METADATA_BYTES_MAX, EntryBuffer, LogEntry, LogLabel, LogMetadata, MetadataField,
@@ -23,6 +28,25 @@ pub(super) struct LabelDemotion {
     hour: i64,
 }
 
+/// Returns the limited scopes of all users and keys, if they have changed. They belong to a feature above this one.
+pub(crate) struct ReaderScopes(pub(crate) Box<dyn FnMut() -> Option<Vec<LabelScope>> + Send>);
+
+/// What depends on a stream's labels.
+pub(super) struct LabelDependents<'a> {
+    pub(super) writer: &'a GatedLogWriter,
+    pub(super) scopes: &'a [LabelScope],
+    /// Those of the sender's host.
+    pub(super) host_labels: &'a [LogLabel],
+}
+
+/// Which of the labels that may go are demoted.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum DemotedLabels {
+    /// Those that have too many values.
+    Crowded,
+    All,
+}
+
 #[derive(Debug, Default)]
 struct RecentValues {
     this_hour: HashSet<u64>,
@@ -37,13 +61,36 @@ impl LabelDemotion {
         Self { values_max, names: HashMap::new(), hasher, tracked: 0, hour: 0 }
     }
 
-    /// Moves the labels that have too many values into each entry. Returns whether there were any.
-    pub(super) fn apply(&mut self, stream: &mut PushedStream, now_ns: i64) -> bool {
+    /// Moves labels into each entry's metadata. Returns whether there were any.
+    pub(super) fn apply(
+        &mut self,
+        stream: &mut PushedStream,
+        which: DemotedLabels,
+        dependents: &LabelDependents<'_>,
+        now_ns: i64,
+    ) -> bool {
         self.advance(now_ns);
-        demote(stream, |label| !self.admit(label))
+
+        // Each label is tried without those before it, since two may each be dispensable and yet not both.
+        let mut demoted: Vec<LogLabel> = Vec::new();
+        for label in &stream.labels {
+            let is_fixed = [SERVICE_NAME, DEMOTED_LABEL].contains(&label.name.as_str())
+                || dependents.host_labels.contains(label);
+            if is_fixed || which == DemotedLabels::Crowded && self.admit(label) {
+                continue;
+            }
+            let stays = |other: &&LogLabel| *other != label && !demoted.contains(other);
+            let kept: Vec<_> = stream.labels.iter().filter(stays).cloned().collect();
+            if !dependents.is_read_by(&stream.labels, label)
+                && dependents.writer.treats_alike(&stream.labels, &kept)
+            {
+                demoted.push(label.clone());
+            }
+        }
+        !demoted.is_empty() && demote(stream, &demoted)
     }
 
-    pub(super) fn advance(&mut self, now_ns: i64) {
+    fn advance(&mut self, now_ns: i64) {
         let hour = now_ns / 3_600_000_000_000;
         if hour == self.hour {
             return;
@@ -58,7 +105,7 @@ impl LabelDemotion {
         self.tracked = self.names.values().map(|values| values.last_hour.len()).sum();
     }
 
-    pub(super) fn admit(&mut self, label: &LogLabel) -> bool {
+    fn admit(&mut self, label: &LogLabel) -> bool {
         if !self.names.contains_key(&label.name) && self.names.len() < NAMES_MAX {
             self.names.insert(label.name.clone(), RecentValues::default());
         }
@@ -87,21 +134,25 @@ impl LabelDemotion {
     }
 }
 
-/// Moves the chosen labels into each entry's metadata. Returns whether there were any.
-pub(super) fn demote(
-    stream: &mut PushedStream,
-    mut is_chosen: impl FnMut(&LogLabel) -> bool,
-) -> bool {
-    let is_fixed = |label: &LogLabel| [SERVICE_NAME, DEMOTED_LABEL].contains(&label.name.as_str());
-    let demoted: Vec<LogLabel> =
-        stream.labels.iter().filter(|it| !is_fixed(it) && is_chosen(it)).cloned().collect();
-    if demoted.is_empty() {
-        return false;
+impl LabelDependents<'_> {
+    /// Returns whether somebody may read a stream by a scope that tests `label`. No scope allows a stream that has lost
+    /// a label which it tests.
+    fn is_read_by(&self, labels: &[LogLabel], label: &LogLabel) -> bool {
+        let value_of = |name: &str| {
+            labels.iter().find(|label| label.name == name).map(|label| label.value.as_str())
+        };
+        self.scopes.iter().any(|scope| {
+            scope.matchers().iter().any(|matcher| matcher.name == label.name)
+                && scope.allows(value_of)
+        })
     }
+}
 
+/// Moves labels into each entry's metadata. Returns whether they fit.
+fn demote(stream: &mut PushedStream, demoted: &[LogLabel]) -> bool {
     let mut added = Vec::new();
     let mut names: Vec<&str> = demoted.iter().map(|label| label.name.as_str()).collect();
-    for LogLabel { name, value } in &demoted {
+    for LogLabel { name, value } in demoted {
         MetadataField { name, value }.append_to(&mut added);
     }
     let earlier = stream.labels.iter().find(|label| label.name == DEMOTED_LABEL);

@@ -8,7 +8,7 @@ pub(crate) mod admit;
 mod client_sources;
 mod copied;
 pub(crate) mod counts;
-mod demotion;
+pub(crate) mod demotion;
 pub(crate) mod queue;
 pub(crate) mod writer;
 

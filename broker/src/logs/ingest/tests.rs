@@ -166,6 +166,27 @@ fn new_values_of_a_crowded_label_become_metadata_until_old_ones_are_forgotten() 
 }
 
 #[test]
+fn a_crowded_label_stays_where_a_rule_or_a_reader_depends_on_it() {
+    let mut rig = WriterRig::new(100);
+    let matchers = strobe_logql::syntax::parse_selector(r#"{tenant="bank"}"#).unwrap();
+    let retention_rules = vec![strobe_log_store::RetentionRule { matchers, retention_ms: 0 }];
+    let config = rig.store.snapshot().config().clone();
+    rig.store.set_config(LogStoreConfig { retention_rules, ..config });
+    rig.writer.reader_scopes = vec![strobe_promql::LabelScope::parse(r#"tenant="shop""#).unwrap()];
+
+    for tenant in ["1", "2", "3", "bank", "shop"] {
+        let labels = [("service_name", "s"), ("tenant", tenant), ("user", tenant)];
+        assert_eq!(rig.push(&labels, tenant, NOW_NS), LogReply::Stored);
+    }
+    let expected = [
+        "3: 0 unknown service_name=s strobe_demoted=tenant,user | tenant=3 | user=3",
+        "bank: 0 unknown service_name=s strobe_demoted=user tenant=bank | user=bank",
+        "shop: 0 unknown service_name=s strobe_demoted=user tenant=shop | user=shop",
+    ];
+    assert_eq!(rig.stored()[2..], expected);
+}
+
+#[test]
 fn a_sender_over_the_limit_on_streams_keeps_its_lines() {
     let mut rig = WriterRig::new(1);
     assert_eq!(rig.push(&[("service_name", "s")], "a", NOW_NS), LogReply::Stored);

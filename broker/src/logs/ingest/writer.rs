@@ -3,7 +3,7 @@
 use super::admit;
 use super::client_sources::ClientSourceQuota;
 use super::counts::LogIngestEvent;
-use super::demotion::{LabelDemotion, demote};
+use super::demotion::{DemotedLabels, LabelDemotion, LabelDependents};
 use super::queue::{LogIngest, LogJob, LogPayload, LogReply};
 use crate::logs::pipelines::LogPipelines;
 use crate::logs::redis::LogRedisService;
@@ -18,7 +18,7 @@ use std::sync::Arc;
 use strobe_formats::log_push::PushedStream;
 use strobe_log_pipeline::deploy::PROCESSED_BATCH_MARK;
 use strobe_log_store::{LogStoreError, LogWriter};
-
+use strobe_promql::LabelScope;
 use strobe_wire::logs::{BATCH_BYTES_MAX, EntryBuffer, LogBatch, LogLabel, LogRun};
 
 /// The only writer of the log store.
@@ -30,6 +30,8 @@ pub(crate) struct LogWriteLoop {
     pub(crate) labeler: Option<RunLabeler>,
     /// Is told when a commit fails, so that a cluster can move the shards.
     pub(crate) soundness: Soundness,
+    /// The limited scopes of all users and keys.
+    pub(crate) reader_scopes: Vec<LabelScope>,
     demotion: LabelDemotion,
     has_passed_stream_limit: bool,
     client_sources: ClientSourceQuota,
@@ -59,6 +61,7 @@ impl LogWriteLoop {
             client_sources: ClientSourceQuota::default(),
 
             pipelines: None,
+            reader_scopes: Vec::new(),
             labeler: None,
             soundness: Soundness::default(),
             decompressor: zstd::zstd_safe::DCtx::create(),
@@ -293,22 +296,9 @@ impl LogWriteLoop {
             appended => return appended.map(drop),
         }
 
-        // Rules and rights select by labels with few values, so those stay.
-        self.demotion.advance(now_ns);
-        let mut is_kept = |label: &LogLabel| {
-            host_labels.contains(label)
-                || label.name == strobe_formats::log_push::SERVICE_NAME
-                || self.demotion.admit(label)
-        };
-        let kept: Vec<_> = run.labels.iter().filter(|label| is_kept(label)).cloned().collect();
-
-        // A stream also keeps its labels if it owes them its retention or its durability.
-        let treatment = |labels| (self.writer.retention_ns(labels), self.writer.is_copied(labels));
-        let may_demote = treatment(&kept) == treatment(&run.labels);
-
         let mut stream =
             PushedStream { labels: run.labels, entries: run.entries, keys: Vec::new() };
-        if may_demote && demote(&mut stream, |label| !kept.contains(label)) {
+        if self.demote(&mut stream, DemotedLabels::Crowded, host_labels, now_ns) {
             self.ingest.counts().add(LogIngestEvent::Demoted, stream.entries.len() as u64);
         }
         if !std::mem::replace(&mut self.has_passed_stream_limit, true) {
@@ -319,6 +309,19 @@ impl LogWriteLoop {
         self.writer
             .append_beyond_limit(&LogRun { labels: stream.labels, entries: stream.entries, ..run })
             .map(drop)
+    }
+
+    /// Returns whether any label was demoted.
+    fn demote(
+        &mut self,
+        stream: &mut PushedStream,
+        which: DemotedLabels,
+        host_labels: &[LogLabel],
+        now_ns: i64,
+    ) -> bool {
+        let dependents =
+            LabelDependents { writer: &self.writer, scopes: &self.reader_scopes, host_labels };
+        self.demotion.apply(stream, which, &dependents, now_ns)
     }
 
     fn accepted_ns(&self, labels: &[LogLabel], now_ns: i64) -> RangeInclusive<i64> {
@@ -335,7 +338,7 @@ impl LogWriteLoop {
 
         let mut stream =
             PushedStream { labels: run.labels, entries: run.entries, keys: Vec::new() };
-        if self.demotion.apply(&mut stream, now_ns) {
+        if self.demote(&mut stream, DemotedLabels::Crowded, &[], now_ns) {
             self.ingest.counts().add(LogIngestEvent::Demoted, stream.entries.len() as u64);
         }
 
@@ -359,13 +362,13 @@ impl LogWriteLoop {
             return Ok(());
         }
 
-        let mut was_demoted = self.demotion.apply(&mut stream, now_ns);
+        let mut was_demoted = self.demote(&mut stream, DemotedLabels::Crowded, &[], now_ns);
 
         // Labels with few values each can still combine into too many streams.
         self.group_bytes += stream.entries.as_bytes().len();
         let mut appended = self.writer.append_pushed(&stream.labels, &stream.entries, &stream.keys);
         if matches!(appended, Err(LogStoreError::TooManyStreams(_)))
-            && demote(&mut stream, |_| true)
+            && self.demote(&mut stream, DemotedLabels::All, &[], now_ns)
         {
             was_demoted = true;
             appended = self.writer.append_pushed(&stream.labels, &stream.entries, &stream.keys);

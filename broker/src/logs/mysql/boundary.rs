@@ -1,63 +1,49 @@
 //! The times at which local logs end, and the archive takes over.
 
-use super::database::MysqlError;
-use super::select::StreamSelection;
 use super::values::LabelsHash;
-use strobe_log_store::{LEVEL_LABEL, LogSnapshot, LogStore, LogStoreConfig, LogStream};
-use strobe_store::{CompiledMatcher, LabelMatcher};
-use strobe_wire::logs::LogLevel;
+use strobe_log_store::{
+    LEVEL_LABEL, LogSnapshot, LogStore, LogStoreConfig, LogStream, RetentionRules,
+};
+use strobe_store::LabelMatcher;
+use strobe_wire::logs::LogEntry;
 
 /// The local retention of each stream, at one time.
 #[derive(Debug)]
 pub(super) struct RetentionCutoffs {
     /// In the order of the rules. The last is the default, which matches every stream.
     pub(super) rules: Vec<RuleCutoff>,
+    compiled: RetentionRules,
 }
 
 #[derive(Debug)]
 pub(super) struct RuleCutoff {
     /// Without those of the level.
     pub(super) matchers: Vec<LabelMatcher>,
-    selection: StreamSelection,
-    level_tests: Vec<CompiledMatcher>,
     /// The oldest timestamp that has not expired.
     pub(super) cutoff_ns: i64,
 }
 
 impl RetentionCutoffs {
-    pub(super) fn of(snapshot: &LogSnapshot) -> Result<Self, MysqlError> {
-        let rule = |all: &[LabelMatcher], retention_ms| {
-            // The store has compiled the same matchers.
-            let level_tests =
-                all.iter().filter(|it| it.name == LEVEL_LABEL).flat_map(CompiledMatcher::new);
-            let matchers = of_streams(all);
-            let selection = StreamSelection::new(&matchers)?;
-            let cutoff_ns = expired_before_ns(snapshot.now_ns(), retention_ms);
-            Ok(RuleCutoff { matchers, selection, level_tests: level_tests.collect(), cutoff_ns })
+    pub(super) fn of(snapshot: &LogSnapshot) -> Self {
+        let rule = |all: &[LabelMatcher], retention_ms| RuleCutoff {
+            matchers: of_streams(all),
+            cutoff_ns: expired_before_ns(snapshot.now_ns(), retention_ms),
         };
         let config = snapshot.config();
         let rules = config.retention_rules.iter().map(|it| rule(&it.matchers, it.retention_ms));
         let rules = rules.chain([rule(&[], config.retention_ms)]);
-        Ok(Self { rules: rules.collect::<Result<_, MysqlError>>()? })
+        Self { rules: rules.collect(), compiled: snapshot.retention_rules() }
     }
 
-    /// Returns the index of the rule that applies to a stream's lines of one level.
-    pub(super) fn rule_of(&self, stream: &LogStream, level: LogLevel) -> usize {
-        let level = Some(stream.label(LEVEL_LABEL))
-            .filter(|it| !it.is_empty())
-            .unwrap_or_else(|| level.name());
-        let found = self.rules.iter().position(|rule| {
-            rule.selection.matches(stream)
-                && rule.level_tests.iter().all(|test| test.matches(level))
-        });
-        found.expect("the last rule matches every stream")
+    /// Returns the index of the rule that applies to a line.
+    pub(super) fn rule_of(&self, stream: &LogStream, entry: &LogEntry<'_>) -> usize {
+        self.compiled.of_line(stream, entry)
     }
 
     /// Returns the time from which the stream is whole, with all its levels.
     pub(super) fn cutoff_ns(&self, stream: &LogStream) -> i64 {
-        let cutoffs_ns =
-            LogLevel::ALL.map(|level| self.rules[self.rule_of(stream, level)].cutoff_ns);
-        cutoffs_ns.into_iter().fold(i64::MIN, i64::max)
+        let rules = self.compiled.of_stream(stream);
+        rules.map(|rule| self.rules[rule].cutoff_ns).fold(i64::MIN, i64::max)
     }
 }
 

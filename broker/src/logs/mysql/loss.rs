@@ -25,9 +25,8 @@ pub(super) struct LossCheck<'a> {
 
 impl LossCheck<'_> {
     pub(super) fn lost_lines(mut self) -> Result<u64, MysqlError> {
-        let cutoffs = RetentionCutoffs::of(self.after)?;
-        let rule_of =
-            |found: &ScannedEntry<'_>| cutoffs.rule_of(found.stream, found.placed.entry.level);
+        let cutoffs = RetentionCutoffs::of(self.after);
+        let rule_of = |found: &ScannedEntry<'_>| cutoffs.rule_of(found.stream, &found.placed.entry);
         let mut lost = 0;
         for (index, rule) in cutoffs.rules.iter().enumerate() {
             let has_expired = |found: &ScannedEntry<'_>| rule_of(found) == index;

@@ -153,7 +153,7 @@ impl<'a> MysqlArchiveReader<'a> {
         limit_statements(&mut connection, timeout_ms)?;
         Ok(ReadSession {
             connection,
-            cutoffs: RetentionCutoffs::of(&archive.store.snapshot())?,
+            cutoffs: RetentionCutoffs::of(&archive.store.snapshot()),
             incomplete_before_ns: self.incomplete_before_ns,
             past_expiries,
             deletions,

@@ -78,6 +78,11 @@ impl GatedLogWriter {
         self.classes.is_copied(labels)
     }
 
+    /// Returns whether two streams have the same retention and durability.
+    pub(crate) fn treats_alike(&self, labels: &[LogLabel], other: &[LogLabel]) -> bool {
+        self.is_copied(labels) == self.is_copied(other) && self.writer.treats_alike(labels, other)
+    }
+
     pub(crate) fn has_pushed(&self, key: u64) -> bool {
         self.writer.has_pushed(key)
     }

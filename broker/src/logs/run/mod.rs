@@ -8,6 +8,7 @@ pub(crate) mod series;
 
 use super::LogServices;
 use super::compaction::CompactionRequests;
+use super::ingest::demotion::ReaderScopes;
 use super::ingest::queue::LogIngest;
 use super::ingest::writer::{LogWriteLoop, RunLabeler};
 use super::live_settings::LiveLogSettings;
@@ -37,6 +38,7 @@ pub(crate) fn start(
     writer: LogWriter,
     maintenance: LogMaintenance,
     labeler: Option<RunLabeler>,
+    scopes: ReaderScopes,
 ) -> Result<(), BrokerError> {
     analysis::start(parts, services)?;
     deletions::start(parts, services.queries.clone(), Arc::clone(&services.stream_owners))?;
@@ -58,7 +60,9 @@ pub(crate) fn start(
     writer.wait_for_redis(Arc::clone(&services.redis));
     writer.wait_for_peer(Arc::clone(&parts.copy_gate), Arc::clone(&services.copy_replies));
     let requests = Arc::clone(&services.compactions);
-    parts.threads.spawn("strobe-log-wal", move || write(writer, &ingest, &requests, &settings))?;
+    parts
+        .threads
+        .spawn("strobe-log-wal", move || write(writer, &ingest, &requests, &settings, scopes))?;
 
     let requests = Arc::clone(&services.compactions);
     let stopping = parts.threads.stop_flag();
@@ -79,6 +83,7 @@ fn write(
     ingest: &LogIngest,
     requests: &CompactionRequests,
     settings: &LiveLogSettings,
+    ReaderScopes(mut changed_scopes): ReaderScopes,
 ) {
     let mut unannounced_bytes = 0;
     while !ingest.is_stopped() {
@@ -86,6 +91,9 @@ fn write(
         let started_at = monotonic();
 
         writer.set_settings(&settings.current());
+        if let Some(scopes) = changed_scopes() {
+            writer.reader_scopes = scopes;
+        }
         let is_backlogged = writer.is_backlogged();
         let written_bytes = if is_backlogged { 0 } else { writer.write_group(wall_ns()) };
         writer.on_tick(wall_ns());

@@ -2,10 +2,11 @@
 
 use crate::block::BLOCK_RAW_BYTES;
 use crate::error::LogStoreError;
+use crate::levels::{LEVEL_LABEL, LevelTest, LineLevel, PARSED_LEVEL_LABEL};
 use crate::stream::{LogStream, StreamSelector};
 use std::sync::Arc;
 use strobe_store::LabelMatcher;
-use strobe_wire::logs::{LogLabel, LogLevel};
+use strobe_wire::logs::{LogEntry, LogLabel, LogLevel};
 
 /// What the operator sets.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -36,15 +37,23 @@ pub struct RetentionRule {
 pub(crate) struct CompiledConfig {
     pub(crate) settings: LogStoreConfig,
     /// One for each retention rule.
-    selectors: Vec<StreamSelector>,
+    selectors: Vec<RuleSelector>,
     /// Earlier settings. An entry stays for as long as any of them keeps it.
     pub(crate) held: Vec<Arc<Self>>,
     /// `None` unless a rule tests the level. It differs between settings that treat some level differently.
     pub(crate) level_rules_hash: Option<u64>,
 }
 
-/// A stream's retention for each of [`LogLevel::ALL`]; `i64::MAX` if it is kept for ever.
-pub(crate) type LevelRetentions = [i64; LogLevel::ALL.len()];
+/// The compiled matchers of a [`RetentionRule`].
+#[derive(Debug)]
+pub(crate) struct RuleSelector {
+    streams: StreamSelector,
+    levels: Vec<LevelTest>,
+}
+
+/// Tells which rule of a [`LogStoreConfig`] applies. Rules are counted from 0, and the default comes after the last.
+#[derive(Debug)]
+pub struct RetentionRules(pub(crate) Arc<CompiledConfig>);
 
 /// Sizes that only tests change, so that a few entries make many blocks and files.
 #[derive(Clone, Copy, Debug)]
@@ -81,7 +90,40 @@ impl RetentionRule {
     /// Returns whether it applies to some levels only.
     #[must_use]
     pub fn tests_level(&self) -> bool {
-        self.matchers.iter().any(|matcher| matcher.name == LEVEL_LABEL)
+        self.matchers.iter().any(is_on_level)
+    }
+}
+
+impl RuleSelector {
+    pub(crate) fn new(rule: &RetentionRule) -> Result<Self, LogStoreError> {
+        let (of_levels, of_streams): (Vec<_>, Vec<_>) =
+            rule.matchers.iter().cloned().partition(is_on_level);
+        let levels = of_levels.iter().map(LevelTest::new).collect::<Result<_, _>>()?;
+        Ok(Self { streams: StreamSelector::new(&of_streams)?, levels })
+    }
+
+    pub(crate) fn matches(&self, stream: &LogStream, level: LineLevel<'_>) -> bool {
+        self.streams.matches(stream) && self.levels.iter().all(|test| test.passes(stream, level))
+    }
+
+    /// Returns whether it is up to each line of a stream whether the rule matches.
+    fn depends_on_line(&self, stream: &LogStream) -> bool {
+        !self.levels.is_empty()
+            && stream.label(LEVEL_LABEL).is_empty()
+            && self.streams.matches(stream)
+    }
+}
+
+impl RetentionRules {
+    /// Returns the rule of one line.
+    #[must_use]
+    pub fn of_line(&self, stream: &LogStream, entry: &LogEntry<'_>) -> usize {
+        self.0.rule_of(stream, LineLevel::of(entry))
+    }
+
+    /// Returns the rules that a stream's lines may have.
+    pub fn of_stream(&self, stream: &LogStream) -> impl Iterator<Item = usize> {
+        self.0.possible_rules(stream)
     }
 }
 
@@ -94,14 +136,13 @@ impl CompiledConfig {
         settings: LogStoreConfig,
         held: Vec<Arc<Self>>,
     ) -> Result<Self, LogStoreError> {
-        let rules = settings.retention_rules.iter();
-        let selectors = rules.map(|rule| StreamSelector::new(&rule.matchers));
+        let selectors = settings.retention_rules.iter().map(RuleSelector::new);
 
         // A set, so that the hash stays the same when settings with the same levels are held.
         let all = || held.iter().map(|it| &it.settings).chain([&settings]);
         let by_level = |it: &LogStoreConfig| {
             let rules = it.retention_rules.iter().filter(|rule| rule.tests_level());
-            format!("{} {:?}", it.retention_ms, Vec::from_iter(rules))
+            format!("{LEVEL_TEST_VERSION} {} {:?}", it.retention_ms, Vec::from_iter(rules))
         };
         let texts = std::collections::BTreeSet::from_iter(all().map(by_level));
         let tests_level = all().flat_map(|it| &it.retention_rules).any(RetentionRule::tests_level);
@@ -115,36 +156,95 @@ impl CompiledConfig {
         })
     }
 
-    /// Returns how long some of a stream's entries are kept, which is `i64::MAX` for ever.
+    /// Returns how long some of a stream's entries may be kept, which is `i64::MAX` for ever.
     pub(crate) fn retention_ns(&self, stream: &LogStream) -> i64 {
-        self.level_retentions_ns(stream).into_iter().fold(0, i64::max)
+        self.with_held().flat_map(|config| config.possible_retentions_ns(stream)).fold(0, i64::max)
     }
 
     /// Returns how long all of them are kept.
     pub(crate) fn least_retention_ns(&self, stream: &LogStream) -> i64 {
-        self.level_retentions_ns(stream).into_iter().fold(i64::MAX, i64::min)
+        let least =
+            self.with_held().filter_map(|config| config.possible_retentions_ns(stream).min());
+        least.fold(0, i64::max)
     }
 
-    pub(crate) fn level_retentions_ns(&self, stream: &LogStream) -> LevelRetentions {
-        let longest = |level| {
-            let held = self.held.iter().map(|it| it.own_retention_ns(stream, level));
-            held.fold(self.own_retention_ns(stream, level), i64::max)
-        };
-        match self.level_rules_hash {
-            Some(_) => LogLevel::ALL.map(longest),
-            None => [longest(LogLevel::Unknown); _],
-        }
+    /// Returns every retention that one of them may have.
+    pub(crate) fn stream_retentions_ns(&self, stream: &LogStream) -> Vec<i64> {
+        let least_ns = self.least_retention_ns(stream);
+        let possible = self.with_held().flat_map(|config| config.possible_retentions_ns(stream));
+        let mut retentions_ns: Vec<_> = possible.filter(|&each_ns| each_ns >= least_ns).collect();
+        retentions_ns.sort_unstable();
+        retentions_ns.dedup();
+        retentions_ns
     }
 
-    /// Returns the index of the first rule that matches.
-    pub(crate) fn rule_of(&self, stream: &LogStream, level: LogLevel) -> Option<usize> {
-        self.selectors.iter().position(|selector| selector.matches_level(stream, level))
+    pub(crate) fn line_retention_ns(&self, stream: &LogStream, level: LineLevel<'_>) -> i64 {
+        self.with_held().map(|config| config.own_retention_ns(stream, level)).fold(0, i64::max)
     }
 
     /// Returns the retention by the settings alone.
-    pub(crate) fn own_retention_ns(&self, stream: &LogStream, level: LogLevel) -> i64 {
-        let rule = self.rule_of(stream, level).map(|index| &self.settings.retention_rules[index]);
+    pub(crate) fn own_retention_ns(&self, stream: &LogStream, level: LineLevel<'_>) -> i64 {
+        self.retention_of_rule_ns(self.rule_of(stream, level))
+    }
+
+    /// Returns whether a rule keeps a stream longer than the default, in the settings or in held ones. Rules for
+    /// levels neither give that protection from the size limit, nor take it.
+    pub(crate) fn protects(&self, stream: &LogStream) -> bool {
+        self.with_held().any(|config| {
+            let decides =
+                |rule: &RuleSelector| rule.levels.is_empty() && rule.streams.matches(stream);
+            let rule = config.selectors.iter().position(decides);
+            rule.is_some_and(|rule| {
+                config.retention_of_rule_ns(rule) > to_ns(config.settings.retention_ms)
+            })
+        })
+    }
+
+    /// Returns whether the settings keep and protect every line of two streams alike.
+    pub(crate) fn treats_alike(&self, stream: &LogStream, other: &LogStream) -> bool {
+        self.protects(stream) == self.protects(other)
+            && stream.label(LEVEL_LABEL) == other.label(LEVEL_LABEL)
+            && self
+                .with_held()
+                .all(|config| config.possible_rules(stream).eq(config.possible_rules(other)))
+    }
+
+    /// Returns one example of each level that the rules can tell apart, as far as they name them.
+    pub(crate) fn example_levels(&self) -> impl Iterator<Item = LineLevel<'_>> {
+        let tests = self.selectors.iter().flat_map(|selector| &selector.levels);
+        let given = tests.flat_map(LevelTest::named_values).chain(["some other level"]);
+        let given = given.map(|given| LineLevel { parsed: LogLevel::Unknown, given: Some(given) });
+        LogLevel::ALL.into_iter().map(LineLevel::parsed).chain(given)
+    }
+
+    /// Returns the index of the first rule that matches, or else the number of rules.
+    fn rule_of(&self, stream: &LogStream, level: LineLevel<'_>) -> usize {
+        let found = self.selectors.iter().position(|selector| selector.matches(stream, level));
+        found.unwrap_or(self.selectors.len())
+    }
+
+    /// Returns the rules that depend on each line, and then the one for the rest. Any text can be a level, so there
+    /// may always be a rest.
+    fn possible_rules(&self, stream: &LogStream) -> impl Iterator<Item = usize> {
+        let matches_all = |selector: &RuleSelector| {
+            !selector.depends_on_line(stream)
+                && selector.matches(stream, LineLevel::parsed(LogLevel::Unknown))
+        };
+        let last = self.selectors.iter().position(matches_all).unwrap_or(self.selectors.len());
+        (0..last).filter(move |&rule| self.selectors[rule].depends_on_line(stream)).chain([last])
+    }
+
+    fn possible_retentions_ns(&self, stream: &LogStream) -> impl Iterator<Item = i64> {
+        self.possible_rules(stream).map(|rule| self.retention_of_rule_ns(rule))
+    }
+
+    fn retention_of_rule_ns(&self, rule: usize) -> i64 {
+        let rule = self.settings.retention_rules.get(rule);
         to_ns(rule.map_or(self.settings.retention_ms, |rule| rule.retention_ms))
+    }
+
+    fn with_held(&self) -> impl Iterator<Item = &Self> {
+        self.held.iter().map(Arc::as_ref).chain([self])
     }
 
     pub(crate) fn retention_of_ns(&self, labels: &[LogLabel]) -> i64 {
@@ -156,11 +256,6 @@ impl CompiledConfig {
 
     pub(crate) fn has_rules(&self) -> bool {
         !self.selectors.is_empty() || self.held.iter().any(|it| it.has_rules())
-    }
-
-    pub(crate) fn default_retention_ns(&self) -> i64 {
-        let held = self.held.iter().map(|it| it.default_retention_ns());
-        held.fold(to_ns(self.settings.retention_ms), i64::max)
     }
 
     pub(crate) fn shortest_retention_ns(&self) -> i64 {
@@ -206,8 +301,12 @@ fn to_ns(retention_ms: i64) -> i64 {
     if retention_ms > 0 { retention_ms.saturating_mul(1_000_000) } else { i64::MAX }
 }
 
-/// The name by which a retention rule tests the level of a line.
-pub const LEVEL_LABEL: &str = "detected_level";
+fn is_on_level(matcher: &LabelMatcher) -> bool {
+    [LEVEL_LABEL, PARSED_LEVEL_LABEL].contains(&matcher.name.as_str())
+}
+
+/// Changes with the meaning of rules for levels, so that segments which were purged by another are looked at again.
+const LEVEL_TEST_VERSION: u32 = 2;
 pub(crate) const SECOND_NS: i64 = 1_000_000_000;
 pub(crate) const MINUTE_NS: i64 = 60 * SECOND_NS;
 pub(crate) const HOUR_NS: i64 = 60 * MINUTE_NS;

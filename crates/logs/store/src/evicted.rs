@@ -2,11 +2,11 @@
 //!
 //! The file `evicted` has the time and the limit of the last eviction, and then a record for each service.
 
-use crate::chunk::{ChunkInfo, TimeBounds};
+use crate::chunk::TimeBounds;
 use crate::config::cutoff_ns;
 use crate::directory::StoreDirectory;
 use crate::error::LogStoreError;
-use crate::stream::label_key;
+use crate::stream::{LogStream, label_key};
 use std::collections::{BTreeMap, BTreeSet};
 use strobe_store::{CUT_CAUSE, NamedBytes};
 use strobe_wire::logs::varint;
@@ -70,9 +70,8 @@ impl EvictedLines {
         self.largest = shares.take(NAMED_MAX).collect();
     }
 
-    pub(crate) fn add_chunk(&mut self, chunk: &ChunkInfo, retention_ns: i64) {
-        let stream = &chunk.origin.stream;
-        let loss = self.add(stream.service(), chunk.times, retention_ns);
+    pub(crate) fn add_stream(&mut self, stream: &LogStream, times: TimeBounds, retention_ns: i64) {
+        let loss = self.add(stream.service(), times, retention_ns);
         for label in &stream.labels {
             let room = KEYS_MAX.saturating_sub(loss.keys.len());
             let keys = [&*label.value, ""].map(|value| label_key(&label.name, value));

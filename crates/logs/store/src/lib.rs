@@ -29,6 +29,7 @@ mod fields;
 mod filter;
 mod fuzz;
 mod head;
+mod levels;
 mod maintenance;
 mod manifest;
 mod mirror;
@@ -45,7 +46,7 @@ mod write;
 pub use backup::BackupSummary;
 pub use block::{EntryContent, fuzz_block};
 pub use check::{LogCheckReport, check};
-pub use config::{LEVEL_LABEL, LogStoreConfig, RetentionRule};
+pub use config::{LogStoreConfig, RetentionRule, RetentionRules};
 pub use deletion::{DeletionStatus, LogDeletion};
 pub use deletion_requests::JoiningData;
 pub use error::{LineFilterError, LogStoreError};
@@ -56,6 +57,7 @@ pub use fields::projection::{
 };
 pub use filter::{LineCondition, LineFilter, LineTest};
 pub use fuzz::fuzz_files;
+pub use levels::{LEVEL_LABEL, PARSED_LEVEL_LABEL, usual_level};
 pub use maintenance::worker::LogMaintenance;
 pub use open::{OpenedLogStore, open};
 pub use scan::request::{

@@ -1,14 +1,13 @@
 //! Streams, their order in a segment, and selectors.
 
 use crate::bloom;
-use crate::config::LEVEL_LABEL;
 use crate::error::LogStoreError;
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use strobe_store::{CompiledMatcher, LabelMatcher};
 use strobe_wire::limits::LABELS_MAX;
-use strobe_wire::logs::{LogLabel, LogLevel, varint};
+use strobe_wire::logs::{LogLabel, varint};
 
 /// A set of labels.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -132,14 +131,6 @@ impl StreamSelector {
     /// Tests the keys of some streams.
     pub(crate) fn may_match_keys(&self, known: &BTreeSet<u64>) -> bool {
         self.required_keys.iter().all(|keys| keys.iter().any(|key| known.contains(key)))
-    }
-
-    /// Returns whether lines of this level in a stream match. A stream's own label comes first, as in queries.
-    pub(crate) fn matches_level(&self, stream: &LogStream, level: LogLevel) -> bool {
-        self.matchers.iter().all(|matcher| match stream.label(&matcher.name) {
-            "" if matcher.name == LEVEL_LABEL => matcher.matches(level.name()),
-            value => matcher.matches(value),
-        })
     }
 
     /// Tests a Bloom filter of the keys of some streams.

@@ -11,7 +11,7 @@ use crate::syntax::ast::{LogExpr, LogfmtExpr, Stage};
 use serde::Serialize;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
-use strobe_wire::logs::{LogEntry, LogLabel};
+use strobe_wire::logs::{LogEntry, LogLabel, LogMetadata, MetadataField};
 
 /// A request for fields, or for the values of one.
 #[derive(Clone, Copy, Debug)]
@@ -191,7 +191,15 @@ impl FieldValues {
 
 /// Returns what a parser finds in a line, or `None` if it reports an error.
 fn parsed_labels(parser: &mut LineProcessor<'_>, line: &ResultLine) -> Option<Vec<LogLabel>> {
-    let entry = LogEntry::new(line.key.time_ns, &line.text);
+    // A field that has the name of some metadata gets another, as it does in a query.
+    let mut metadata = Vec::new();
+    for LogLabel { name, value } in &line.metadata {
+        MetadataField { name, value }.append_to(&mut metadata);
+    }
+    let entry = LogEntry {
+        metadata: LogMetadata(&metadata),
+        ..LogEntry::new(line.key.time_ns, &line.text)
+    };
     let processed = parser.process(&line.stream, &entry).filter(|it| it.error().is_none())?;
     let parsed = processed.labels().filter(|label| label.category == LabelCategory::Parsed);
     Some(parsed.map(|label| LogLabel::new(label.name, label.value)).collect())

@@ -5,6 +5,7 @@
 
 use std::fmt::Display;
 use std::ops::Range;
+use strobe_log_store::usual_level;
 use strobe_wire::logs::{LogEntry, LogLabel};
 
 /// Where a label comes from.
@@ -315,14 +316,6 @@ impl LineLabels<'_> {
 }
 
 /// Returns Loki's spelling of a level. It leaves other words as they are.
-fn usual_level(given: &str) -> Option<&'static str> {
-    LEVEL_SPELLINGS
-        .iter()
-        .find(|words| words.iter().any(|word| word.eq_ignore_ascii_case(given)))?
-        .first()
-        .copied()
-}
-
 fn stream_label(label: &LogLabel) -> LineLabel<'_> {
     LineLabel { name: &label.name, value: &label.value, category: LabelCategory::Stream }
 }
@@ -355,15 +348,6 @@ pub(crate) fn push_sanitized(name: &mut String, key: &[u8]) {
 pub(super) const ERROR: &str = "__error__";
 pub(super) const ERROR_DETAILS: &str = "__error_details__";
 const DETECTED_LEVEL: &str = "detected_level";
-const LEVEL_SPELLINGS: [&[&str]; 7] = [
-    &["trace", "trc"],
-    &["debug", "dbg"],
-    &["info", "inf", "information"],
-    &["warn", "wrn", "warning"],
-    &["error", "err"],
-    &["critical"],
-    &["fatal"],
-];
 pub(super) const CLASH_SUFFIX: &str = "_extracted";
 const LABELS_MAX: usize = 2000;
 const LABEL_BYTES_MAX: usize = 2 << 20;

@@ -4,6 +4,7 @@ use super::cluster::*;
 use crate::*;
 use serde_json::json;
 use strobe_promql::LabelScope;
+use strobe_wire::logs::{LogEntry, LogMetadata, MetadataField};
 
 /// The stream of team `a` is on both brokers.
 fn two_teams() -> TestCluster {
@@ -87,6 +88,21 @@ fn fields_are_detected_with_their_types_and_parsers() {
     assert_eq!(parsed(&cluster.engine().detected_fields(&request).unwrap().to_json()), expected);
     let values = cluster.engine().detected_field_values("ok", &request).unwrap().to_json();
     assert_eq!(parsed(&values), json!({"values": ["false", "true"], "limit": 9}));
+}
+
+#[test]
+fn every_offered_value_is_found_by_its_filter_also_if_metadata_has_the_name() {
+    let mut metadata = Vec::new();
+    MetadataField { name: "trace_id", value: "sent" }.append_to(&mut metadata);
+    let entry = LogEntry { metadata: LogMetadata(&metadata), ..line(1, "trace_id=written") };
+    let mut cluster = TestCluster::new(1);
+    cluster.append(1, &run_of(r#"{app="x"}"#, 1, 0, &[entry]));
+
+    let request = FieldQuery { selection: selection(r#"{app="x"}"#), line_limit: 100, limit: 9 };
+    for (name, value) in [("trace_id", "sent"), ("trace_id_extracted", "written")] {
+        assert_eq!(cluster.engine().detected_field_values(name, &request).unwrap().values, [value]);
+        assert_eq!(cluster.texts(&format!(r#"{{app="x"}} | logfmt | {name}="{value}""#)).len(), 1);
+    }
 }
 
 #[test]

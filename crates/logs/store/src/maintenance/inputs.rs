@@ -20,7 +20,7 @@ pub(super) struct BlockRun {
     pub(super) index: Arc<SegmentIndex>,
     pub(super) places: Range<usize>,
     pub(super) filters: FilterReader,
-    /// Their chunks are left out.
+    /// What the size limit takes out.
     pub(super) evicted: Option<Arc<EvictedStreams>>,
 }
 
@@ -49,7 +49,11 @@ impl BlockRun {
             let mut chunks =
                 selector.select_in_segment(&self.segment, block, &ScanWindow::new(ALL_TIME))?;
             if let Some(evicted) = &self.evicted {
-                chunks.retain(|chunk| !evicted.contains(&chunk.info.origin.stream));
+                for chunk in &mut chunks {
+                    let cutoff_ns = evicted.cutoff_ns(&chunk.info.origin.stream);
+                    chunk.mask.cutoff_ns = chunk.mask.cutoff_ns.max(cutoff_ns);
+                }
+                chunks.retain(|chunk| chunk.info.times.max_ns >= chunk.mask.cutoff_ns);
             }
             if !chunks.is_empty() {
                 let unit = ScanUnit {

@@ -22,7 +22,7 @@ use std::sync::atomic::Ordering;
 pub(super) struct JobPlan {
     pub(super) kind: JobKind,
     pub(super) inputs: Vec<Segment>,
-    /// The streams that the size limit takes out of the inputs.
+    /// What the size limit takes out of the inputs.
     pub(super) evicted: Option<EvictedStreams>,
 }
 

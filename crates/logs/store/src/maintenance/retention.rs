@@ -5,7 +5,7 @@
 
 use super::level_purges::LevelPurges;
 use crate::chunk::TimeBounds;
-use crate::config::{CompiledConfig, INDEX_LOADS_MAX, LevelRetentions, MINUTE_NS, cutoff_ns};
+use crate::config::{CompiledConfig, INDEX_LOADS_MAX, MINUTE_NS, cutoff_ns};
 use crate::directory::StoreDirectory;
 use crate::segment::cache::IndexCache;
 use crate::segment::reader::Segment;
@@ -71,7 +71,7 @@ impl ExpirySchedule {
                 let stream = &chunk.origin.stream;
                 let retentions_ns = by_stream.entry(stream.id);
                 let retentions_ns =
-                    *retentions_ns.or_insert_with(|| self.config.level_retentions_ns(stream));
+                    retentions_ns.or_insert_with(|| self.config.stream_retentions_ns(stream));
                 all = all.union(SegmentExpiry::of_levels(chunk.times, retentions_ns, written_ns));
             });
             match visited {
@@ -102,9 +102,9 @@ impl SegmentExpiry {
     }
 
     /// A level that had expired when the chunk was written is not in it, however old its other entries are.
-    fn of_levels(times: TimeBounds, retentions_ns: LevelRetentions, written_ns: i64) -> Self {
-        let longest = Self::new(times, retentions_ns.into_iter().fold(0, i64::max));
-        let levels = retentions_ns.into_iter().filter_map(|retention_ns| {
+    fn of_levels(times: TimeBounds, retentions_ns: &[i64], written_ns: i64) -> Self {
+        let longest = Self::new(times, retentions_ns.iter().copied().fold(0, i64::max));
+        let levels = retentions_ns.iter().filter_map(|&retention_ns| {
             let min_ns = times.min_ns.max(cutoff_ns(written_ns, retention_ns));
             (min_ns <= times.max_ns)
                 .then(|| Self::new(TimeBounds { min_ns, ..times }, retention_ns))

@@ -1,15 +1,16 @@
 //! Decides what the maintenance does next.
 //!
 //! Each step applies retention first, because that frees space. Between jobs it also applies the size limit, which
-//! may start one that takes some streams out of a segment. Then it seals a head if one waits,
+//! may start one that takes some entries out of a segment. Then it seals a head if one waits,
 //! and otherwise advances the current job or starts one.
 
 use super::catalog::SegmentCatalog;
-use super::eviction::Eviction;
+use super::eviction::{EvictedStreams, Eviction, EvictionRound, EvictionStep};
 use super::job::CompactionJob;
 use super::plan::{JobPlan, JobPlanner, is_plain};
 use super::retention::{ExpirySchedule, excess_bytes};
 use super::seal::seal;
+use crate::chunk::TimeBounds;
 use crate::config::{INDEX_LOADS_MAX, MINUTE_NS, cutoff_ns};
 use crate::error::LogStoreError;
 use crate::manifest::DataLoss;
@@ -20,6 +21,7 @@ use crate::write::push_keys::PushKeyFiles;
 use foldhash::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
+use strobe_store::NamedBytes;
 
 /// The store's background work. Call [`Self::work`] until it returns `false`, and then once a second.
 #[derive(Debug)]
@@ -27,6 +29,7 @@ pub struct LogMaintenance {
     shared: Arc<SharedState>,
     catalog: SegmentCatalog,
     expiry: ExpirySchedule,
+    eviction: Option<EvictionRound>,
     /// Whether the record of evictions has changed since it was saved.
     has_unsaved_evictions: bool,
     push_keys: PushKeyFiles,
@@ -49,8 +52,16 @@ impl LogMaintenance {
         push_keys: PushKeyFiles,
     ) -> Self {
         let expiry = ExpirySchedule::new(Arc::clone(&shared.view().config), &shared.dir);
-        let (job, failures) = (None, HashMap::default());
-        Self { shared, catalog, expiry, has_unsaved_evictions: false, push_keys, job, failures }
+        Self {
+            shared,
+            catalog,
+            expiry,
+            eviction: None,
+            has_unsaved_evictions: false,
+            push_keys,
+            job: None,
+            failures: HashMap::default(),
+        }
     }
 
     /// Does one bounded step. Returns whether more may be due.
@@ -133,7 +144,7 @@ impl LogMaintenance {
 
         // If compaction or eviction cannot keep up, sealing waits for it, and in turn the senders wait.
         let view = self.shared.view();
-        let is_behind = self.job.is_some()
+        let is_behind = (self.job.is_some() || self.eviction.is_some())
             && (view.segments.iter().filter(|each| is_plain(each)).count() >= PLAIN_SEGMENTS_MAX
                 || self.excess_bytes() > view.config.bytes_max() / 8);
         let has_worked = if !view.frozen.is_empty() && !is_behind {
@@ -143,7 +154,7 @@ impl LogMaintenance {
             drop(view);
             self.advance_job()?;
             true
-        } else if has_more_indexes && self.excess_bytes() > 0 {
+        } else if has_more_indexes && self.eviction.is_some() {
             // The size limit would have to wait for a job that began now.
             true
         } else {
@@ -186,15 +197,25 @@ impl LogMaintenance {
         has_more
     }
 
-    /// Removes segments until the store fits, or starts a job that removes part of one. Returns whether more indexes
-    /// have to be read first.
+    /// Removes segments until the store fits, or starts a job that removes part of one. Returns whether more has to be
+    /// read first.
     fn apply_size_limit(&mut self) -> Result<bool, LogStoreError> {
         let shared = Arc::clone(&self.shared);
-        while self.excess_bytes() > 0 {
+        loop {
             let view = shared.view();
-            let is_readable = |segment: &Segment| is_readable(segment, &self.failures);
+            let excess_bytes = self.excess_bytes();
+            self.eviction.take_if(|round| !round.is_current(&view, excess_bytes));
+            if self.eviction.is_none() && excess_bytes == 0 {
+                return Ok(false);
+            }
+            let round = self.eviction.get_or_insert_with(|| EvictionRound::new(&view));
+            if round.read_profiles(&shared, &view) {
+                return Ok(true);
+            }
+
             let mut usage = lock(&shared.usage);
-            let progress = usage.refresh(&view, &shared.indexes, is_readable);
+            let progress =
+                usage.refresh(&view, &shared.indexes, |each| is_readable(each, &self.failures));
             self.failures
                 .extend(progress.failed.into_iter().map(|number| (number, shared.now_ns())));
             if !progress.is_complete {
@@ -202,31 +223,58 @@ impl LogMaintenance {
             }
 
             let free_bytes = shared.dir.free_bytes()?;
-            let can_rewrite = |segment: &Segment| self.can_rewrite(segment, free_bytes);
-            let Some(eviction) = usage.choose(&view, can_rewrite) else { break };
-            let services = usage.by_service(&view);
-            drop(usage);
-
-            self.note_eviction(&view, &eviction, &services);
-            let Eviction { segment, streams } = eviction;
-            if streams.is_some() {
-                self.begin_job(&view, JobPlan { evicted: streams, ..JobPlan::rewrite(&segment) })?;
-                return Ok(self.job.is_none());
+            let can_rewrite = |segment: &Segment| can_rewrite(segment, free_bytes, &self.failures);
+            match round.next(&view, &usage, excess_bytes, can_rewrite) {
+                EvictionStep::ReadProfiles => return Ok(true),
+                EvictionStep::Done => self.eviction = None,
+                EvictionStep::NothingLeft => {
+                    self.eviction = None;
+                    return Ok(false);
+                }
+                EvictionStep::Evict(eviction) => {
+                    let services = usage.by_service(&view);
+                    drop(usage);
+                    self.evict(&view, eviction, &services)?;
+                    if self.job.is_some() {
+                        return Ok(false);
+                    }
+                }
             }
-            shared.counters.evicted.fetch_add(segment.summary.entries, Relaxed);
-            self.catalog.drop_segments(vec![segment]);
         }
-        Ok(false)
     }
 
-    /// Records the lines that are about to go.
+    /// Drops a segment, or starts the job that rewrites it. `usage` has the bytes of each service.
+    fn evict(
+        &mut self,
+        view: &StoreView,
+        eviction: Eviction,
+        usage: &[NamedBytes],
+    ) -> Result<(), LogStoreError> {
+        if eviction.is_whole() {
+            self.note_eviction(view, &eviction.segment, None, usage);
+            self.shared.counters.evicted.fetch_add(eviction.segment.summary.entries, Relaxed);
+            self.catalog.drop_segments(vec![eviction.segment]);
+            return Ok(());
+        }
+
+        let Some(streams) = eviction.streams(&self.shared, view) else {
+            self.failures.insert(eviction.segment.summary.number, self.shared.now_ns());
+            return Ok(());
+        };
+        self.note_eviction(view, &eviction.segment, Some(&streams), usage);
+        let plan = JobPlan { evicted: Some(streams), ..JobPlan::rewrite(&eviction.segment) };
+        self.begin_job(view, plan)
+    }
+
+    /// Records the lines that are about to go. Without `streams`, those are all of the segment.
     fn note_eviction(
         &mut self,
         view: &StoreView,
-        eviction: &Eviction,
-        usage: &[strobe_store::NamedBytes],
+        segment: &Segment,
+        streams: Option<&EvictedStreams>,
+        usage: &[NamedBytes],
     ) {
-        let (segment, config) = (&eviction.segment, &view.config);
+        let config = &view.config;
         let mut evicted = lock(&self.shared.evicted).clone();
         evicted.begin(self.shared.now_ns(), config.bytes_max(), usage);
 
@@ -234,12 +282,12 @@ impl LogMaintenance {
         let visited = self.shared.indexes.load(segment).ok().and_then(|index| {
             index.visit_chunks(|chunk| {
                 let stream = &chunk.origin.stream;
-                if eviction.streams.as_ref().is_none_or(|streams| streams.contains(stream)) {
+                let cutoff_ns = streams.map_or(i64::MAX, |streams| streams.cutoff_ns(stream));
+                if chunk.times.min_ns < cutoff_ns {
+                    let max_ns = chunk.times.max_ns.min(cutoff_ns - 1);
                     let retention_ns = retentions_ns.entry(stream.id);
-                    evicted.add_chunk(
-                        chunk,
-                        *retention_ns.or_insert_with(|| config.retention_ns(stream)),
-                    );
+                    let retention_ns = *retention_ns.or_insert_with(|| config.retention_ns(stream));
+                    evicted.add_stream(stream, TimeBounds { max_ns, ..chunk.times }, retention_ns);
                 }
             })
         });
@@ -315,7 +363,8 @@ impl LogMaintenance {
         // The size limit removes up to a segment at once, so none may be a large part of the limit.
         let free_bytes = shared.dir.free_bytes()?;
         let bytes_max = (view.config.bytes_max() / 8).min(free_bytes / 2);
-        let usable = view.segments.iter().filter(|segment| self.can_rewrite(segment, free_bytes));
+        let usable =
+            view.segments.iter().filter(|segment| can_rewrite(segment, free_bytes, &self.failures));
         let planner = JobPlanner::new(usable.collect(), &shared.sizes, bytes_max);
         let needs_rewrite = |segment: &&Segment| {
             affected.contains(&segment.summary.number)
@@ -442,10 +491,10 @@ impl LogMaintenance {
         let failed = inputs.iter().filter(has_failed);
         self.failures.extend(failed.map(|input| (input.summary.number, self.shared.now_ns())));
     }
+}
 
-    fn can_rewrite(&self, segment: &Segment, free_bytes: u64) -> bool {
-        segment.summary.file_bytes < free_bytes && is_readable(segment, &self.failures)
-    }
+fn can_rewrite(segment: &Segment, free_bytes: u64, failures: &HashMap<u64, i64>) -> bool {
+    segment.summary.file_bytes < free_bytes && is_readable(segment, failures)
 }
 
 fn is_readable(segment: &Segment, failures: &HashMap<u64, i64>) -> bool {

@@ -73,7 +73,7 @@ impl LogSnapshot {
         let mut sources = BTreeMap::<LogSourceId, PositionSet>::new();
         let mut thinned = TimeBounds::EMPTY;
         self.visit_chunks(matchers, &ScanWindow::new(time_ns), &|| false, &mut |chunk, _| {
-            if chunk.mask.level_cutoffs_ns.is_some() {
+            if chunk.mask.level_cutoffs.is_some() {
                 thinned = thinned.union(chunk.info.times);
                 return;
             }

@@ -1,15 +1,26 @@
 //! What other settings would do to the stored entries.
 
-use super::request::StreamVolume;
+use super::request::{ScanOrder, ScanRequest, StreamVolume};
 use super::snapshot::LogSnapshot;
+use crate::block::EntryContent;
 use crate::chunk::ALL_TIME;
-use crate::config::{CompiledConfig, LogStoreConfig, RetentionRule};
+use crate::config::{CompiledConfig, LogStoreConfig, RetentionRule, RetentionRules, RuleSelector};
 use crate::error::LogStoreError;
-use crate::stream::{LogStream, StreamSelector};
+use crate::filter::LineFilter;
+use crate::levels::LineLevel;
+use crate::stream::LogStream;
 use std::collections::BTreeSet;
+use std::ops::ControlFlow;
+use std::sync::Arc;
 use strobe_wire::logs::LogLevel;
 
 impl LogSnapshot {
+    /// Returns the compiled rules of [`Self::config`].
+    #[must_use]
+    pub fn retention_rules(&self) -> RetentionRules {
+        RetentionRules(Arc::clone(&self.view.config))
+    }
+
     /// Returns whether a store with the settings `other` would keep any of its streams for a shorter time.
     ///
     /// # Errors
@@ -50,22 +61,47 @@ impl LogSnapshot {
     /// # Errors
     /// As [`Self::is_kept_shorter_by`].
     pub fn is_matched_by(&self, rule: &RetentionRule) -> Result<bool, LogStoreError> {
-        let selector = StreamSelector::new(&rule.matchers)?;
+        let selector = RuleSelector::new(rule)?;
         let mut of_streams = rule.matchers.clone();
         of_streams.retain(|matcher| matcher.name != crate::LEVEL_LABEL);
         let streams = self.streams(&of_streams, ALL_TIME)?;
         let matches = |it: &StreamVolume| {
-            LogLevel::ALL.into_iter().any(|level| selector.matches_level(&it.stream, level))
+            LogLevel::ALL
+                .into_iter()
+                .any(|level| selector.matches(&it.stream, LineLevel::parsed(level)))
         };
-        Ok(streams.iter().any(matches))
+        if streams.is_empty() || streams.iter().any(matches) {
+            return Ok(!streams.is_empty());
+        }
+
+        // It may name a level that senders give as metadata, which only the lines show.
+        let filter = LineFilter::default();
+        let request = ScanRequest {
+            matchers: &of_streams,
+            order: ScanOrder::Backward,
+            content: EntryContent::NoText,
+            ..ScanRequest::all(&filter)
+        };
+        let mut is_matched = false;
+        let mut lines = 0;
+        self.scan(&request, &mut |found| {
+            is_matched = selector.matches(found.stream, LineLevel::of(&found.placed.entry));
+            lines += 1;
+            let is_done = is_matched || lines >= SEARCHED_LINES_MAX;
+            if is_done { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        })?;
+        Ok(is_matched)
     }
 
     /// Returns the least retention that `other` has for a level which it keeps for a shorter time.
     fn shortened_to_ns(&self, stream: &LogStream, other: &CompiledConfig) -> Option<i64> {
-        let shortened = LogLevel::ALL.into_iter().filter_map(|level| {
+        let levels = self.view.config.example_levels().chain(other.example_levels());
+        let shortened = levels.filter_map(|level| {
             let own_ns = self.view.config.own_retention_ns(stream, level);
             Some(other.own_retention_ns(stream, level)).filter(|others_ns| *others_ns < own_ns)
         });
         shortened.min()
     }
 }
+
+const SEARCHED_LINES_MAX: usize = 50_000;

@@ -7,6 +7,7 @@ use crate::config::{CompiledConfig, cutoff_ns};
 use crate::deletion::{DeletionList, NumberedDeletion};
 use crate::error::LogStoreError;
 use crate::head::HeadPage;
+use crate::levels::LevelCutoffs;
 use crate::segment::index::{IndexedBlock, ListedBlock};
 use crate::segment::pages::KnownStreams;
 use crate::segment::reader::Segment;
@@ -33,8 +34,8 @@ pub(crate) struct ChunkSelector {
 #[derive(Clone, Debug)]
 struct StreamCutoffs {
     earliest_ns: i64,
-    /// In the order of `LogLevel::ALL`, if they differ.
-    by_level_ns: Option<Arc<[i64]>>,
+    /// Set if they differ by level.
+    by_level: Option<Arc<LevelCutoffs>>,
 }
 
 /// A chunk that may have wanted entries.
@@ -51,7 +52,7 @@ pub(crate) struct SelectedChunk {
 pub(crate) struct ChunkMask {
     pub(crate) cutoff_ns: i64,
     /// The cutoff of each level, if one of them is later than `cutoff_ns` and than the chunk's start.
-    pub(crate) level_cutoffs_ns: Option<Arc<[i64]>>,
+    pub(crate) level_cutoffs: Option<Arc<LevelCutoffs>>,
     pub(crate) deletions: Vec<Arc<NumberedDeletion>>,
     pub(crate) excluded: Option<Arc<PositionSet>>,
 }
@@ -147,8 +148,8 @@ impl ChunkSelector {
         }
         let cutoffs = self.cutoffs_of(&info.origin.stream)?;
         let cutoff_ns = cutoffs.earliest_ns;
-        let cuts_chunk = |all: &&Arc<[i64]>| all.iter().any(|it| info.times.min_ns < *it);
-        let level_cutoffs_ns = cutoffs.by_level_ns.as_ref().filter(cuts_chunk).cloned();
+        let cuts_chunk = |levels: &&Arc<LevelCutoffs>| info.times.min_ns < levels.latest_ns;
+        let level_cutoffs = cutoffs.by_level.as_ref().filter(cuts_chunk).cloned();
         if !info.times.overlaps(&(cutoff_ns.max(window.time_ns.start)..window.time_ns.end)) {
             return None;
         }
@@ -171,21 +172,22 @@ impl ChunkSelector {
             excluded = Some(Arc::clone(positions));
         }
 
-        let mask = ChunkMask { cutoff_ns, level_cutoffs_ns, deletions, excluded };
+        let mask = ChunkMask { cutoff_ns, level_cutoffs, deletions, excluded };
         Some(SelectedChunk { index, info: info.clone(), mask })
     }
 
-    fn cutoffs_of(&mut self, stream: &LogStream) -> Option<&StreamCutoffs> {
+    fn cutoffs_of(&mut self, stream: &Arc<LogStream>) -> Option<&StreamCutoffs> {
         if self.cutoffs.len() >= CUTOFFS_MAX {
             self.cutoffs.clear();
         }
         let cutoffs = self.cutoffs.entry(stream.id).or_insert_with(|| {
             self.streams.matches(stream).then(|| {
-                let all =
-                    self.config.level_retentions_ns(stream).map(|it| cutoff_ns(self.now_ns, it));
-                let earliest_ns = all.into_iter().fold(i64::MAX, i64::min);
-                let differ = all.iter().any(|it| *it != earliest_ns);
-                StreamCutoffs { earliest_ns, by_level_ns: differ.then(|| all.into()) }
+                let longest_ns = self.config.retention_ns(stream);
+                let differ = self.config.level_rules_hash.is_some()
+                    && self.config.least_retention_ns(stream) < longest_ns;
+                let by_level =
+                    differ.then(|| LevelCutoffs::new(&self.config, stream, self.now_ns).into());
+                StreamCutoffs { earliest_ns: cutoff_ns(self.now_ns, longest_ns), by_level }
             })
         });
         cutoffs.as_ref()
@@ -196,7 +198,7 @@ impl SelectedChunk {
     /// Returns whether neither retention nor a deletion hides an entry.
     pub(crate) fn is_intact(&self) -> bool {
         self.info.times.min_ns >= self.mask.cutoff_ns
-            && self.mask.level_cutoffs_ns.is_none()
+            && self.mask.level_cutoffs.is_none()
             && self.mask.deletions.is_empty()
     }
 }
@@ -206,10 +208,7 @@ impl ChunkMask {
     #[inline]
     pub(crate) fn hides(&self, entry: &LogEntry<'_>) -> bool {
         entry.time_ns < self.cutoff_ns
-            || self
-                .level_cutoffs_ns
-                .as_ref()
-                .is_some_and(|all| entry.time_ns < all[entry.level as usize])
+            || self.level_cutoffs.as_ref().is_some_and(|levels| levels.has_expired(entry))
             || self.deletions.iter().any(|deletion| {
                 deletion.request.time_ns.contains(&entry.time_ns)
                     && deletion.filter.matches(entry.text)

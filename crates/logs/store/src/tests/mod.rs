@@ -3,6 +3,7 @@
 mod damage;
 mod encryption;
 mod eviction;
+mod eviction_model;
 mod faulty_disk;
 mod full_disk;
 mod joining;

@@ -141,6 +141,50 @@ fn level_rule(level: &str, hours: i64) -> RetentionRule {
 
 /// "Debug for an hour, errors for 100" did nothing.
 #[test]
+fn a_rule_tests_the_level_that_queries_show() {
+    use strobe_store::{LabelMatcher, MatchOp};
+    use strobe_wire::logs::{EntryBuffer, LogEntry, LogLevel, LogMetadata, LogRun, MetadataField};
+
+    let lines = [
+        ("ERROR", LogLevel::Error),
+        ("", LogLevel::Error),
+        ("audit", LogLevel::Debug),
+        ("", LogLevel::Debug),
+    ];
+    for (name, op, value, kept) in [
+        (LEVEL_LABEL, MatchOp::NotEqual, "ERROR", &["ERROR/error"][..]),
+        (LEVEL_LABEL, MatchOp::NotEqual, "error", &["ERROR/error", "/error"]),
+        (LEVEL_LABEL, MatchOp::Regex, "ERR.*|audit", &["/error", "/debug"]),
+        (LEVEL_LABEL, MatchOp::Equal, "debug", &["ERROR/error", "/error", "audit/debug"]),
+        (PARSED_LEVEL_LABEL, MatchOp::Equal, "debug", &["ERROR/error", "/error"]),
+    ] {
+        let dir = TestDir::in_memory("log-given-levels");
+        let mut test = TestStore::open(&dir);
+        let matchers = vec![LabelMatcher { name: name.into(), op, value: value.into() }];
+        let rule = RetentionRule { matchers, retention_ms: 3_600_000 };
+        test.store
+            .set_config(LogStoreConfig { retention_rules: vec![rule.clone()], ..unlimited() });
+
+        let mut entries = EntryBuffer::default();
+        for (given, level) in lines {
+            let mut metadata = Vec::new();
+            MetadataField { name: LEVEL_LABEL, value: given }.append_to(&mut metadata);
+            let text = format!("{given}/{}", level.name());
+            let entry = LogEntry::new(START_NS, text.as_bytes());
+            entries.push(&LogEntry { level, metadata: LogMetadata(&metadata), ..entry });
+        }
+        test.add(&LogRun { entries, ..run("api", 0..0) });
+        test.compact();
+        assert!(name != LEVEL_LABEL || test.store.snapshot().is_matched_by(&rule).unwrap());
+
+        test.pass(2 * HOUR_NS);
+        assert_eq!(test.texts(), kept, "{rule:?}");
+        test.store.set_config(unlimited());
+        assert_eq!(test.texts(), kept, "on disk: {rule:?}");
+    }
+}
+
+#[test]
 fn levels_expire_by_their_own_rules_and_leave_the_disk_once() {
     use strobe_wire::logs::{EntryBuffer, LogEntry, LogLevel};
 

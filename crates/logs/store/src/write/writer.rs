@@ -138,6 +138,14 @@ impl LogWriter {
         self.shared.view().config.retention_of_ns(labels)
     }
 
+    /// Returns whether the retention and the size limit treat the lines of two streams alike.
+    #[must_use]
+    pub fn treats_alike(&self, labels: &[LogLabel], other: &[LogLabel]) -> bool {
+        let config = &self.shared.view().config;
+        let stream = |labels: &[LogLabel]| crate::LogStream::new(labels.to_vec());
+        !config.has_rules() || config.treats_alike(&stream(labels), &stream(other))
+    }
+
     /// Makes what was appended durable, and then visible.
     ///
     /// # Errors
