@@ -333,7 +333,7 @@ test("a host that is marked as not always on has that tag on its card and in its
   const act = async (page) => {
     await follow(page.locator(".host-card"), "own");
     await press(page, "Mark as not always on");
-    await sees(page, "own may be off without an alert.");
+    await page.getByRole("button", { name: "Mark as always on" }).waitFor();
     assert.match(await open.command("rules", "defaults"), /HostLost +on; not always on: own /);
 
     await follow(page, "Fleet");
@@ -341,7 +341,7 @@ test("a host that is marked as not always on has that tag on its card and in its
     await field(page, "Table").check();
     await follow(page.locator(".fleet tr", { hasText: "not always on" }), "own");
     await press(page, "Mark as always on");
-    await sees(page, "own raises an alert when it is down.");
+    await page.getByRole("button", { name: "Mark as not always on" }).waitFor();
   };
   await visit("#/", act, { at: open.url, storageState: undefined });
 });
