@@ -268,8 +268,7 @@ fn a_proxys_word_decides_alone() {
 
 #[test]
 fn a_local_link_makes_one_browser_on_loopback_an_administrator() {
-    let broker =
-        TestBroker::start_with("local-link", &["--set", "broker.alerts.http_changes=false"]);
+    let broker = TestBroker::start_with("local-link", &["--alerts-http-changes=false"]);
     let role = |origin: &RequestOrigin| broker.get(origin, "whoami")["role"].clone();
     let elsewhere = |origin: RequestOrigin| {
         [

@@ -228,7 +228,7 @@ describe("a job's URL", { concurrency: true }, () => {
   });
 });
 
-test("secrets and bodies are in no file, log, audit entry, list or label", async () => {
+test("secrets are in no file, log, audit entry, list or label, and bodies only among the stored lines", async () => {
   const urls = [
     await addJob(strobe, "private"),
     pingUrlIn(await operator.change("checks/new-url", { check: "job:private" })),
@@ -258,7 +258,8 @@ test("secrets and bodies are in no file, log, audit entry, list or label", async
   }
 
   for (const [place, content] of Object.entries(places)) {
-    for (const text of [...urls.map(secretOf), PRIVATE_TEXT])
+    const isLogStore = place.startsWith(join(strobe.state, "logs/"));
+    for (const text of [...urls.map(secretOf), ...(isLogStore ? [] : [PRIVATE_TEXT])])
       assert.ok(!content.includes(text), `${place} has ${text}`);
   }
 });

@@ -99,7 +99,7 @@ fn what_an_operator_says_of_a_machine_is_kept() {
     for (args, wanted) in [
         (&["add", "a b"][..], "the name does not resolve"),
         (&["add", "x", "--check", "ping"], "invalid check"),
-        (&["add", "x", "--tag", "a b"], "is not a valid tag"),
+        (&["add", "x", "--group", "a,b"], "is not a valid tag"),
         (&["retire", "nobody"], "unknown machine \"nobody\""),
         (&["remove", "nobody"], "unknown machine \"nobody\""),
         (&["find"], "no discovery method"),

@@ -10,7 +10,7 @@ use strobe_wire::schema::Labels;
 
 #[test]
 fn a_hosts_silence_and_that_of_its_exporters_are_one_thing() {
-    let strobe = TestStrobe::start("meant-silences", &[]);
+    let strobe = TestStrobe::start("meant-silences", &["--default-rules=true"]);
     let admin = strobe.with_key(&strobe.create_key("admin", "administrator", ""));
     let exporter = [("__name__", "up"), ("instance", "127.0.0.1:9121"), ("agent_host", "web-2")];
     let host = [("__name__", "up"), ("instance", "web-2")];
@@ -96,7 +96,7 @@ fn a_host_whose_name_is_in_no_dns_is_checked_at_its_agents_address() {
     let check = format!("tcp:{}", service.local_addr().unwrap().port());
     let dir = server.dir.to_str().unwrap();
     let (is_done, _, why) =
-        run("strobe", &["checks", "add", &check, "--host", &name, "--interval=1s", "--dir", dir]);
+        run("strobe", &["checks", "add", &check, "--host", &name, "--dir", dir]);
     assert!(is_done, "{why}");
     let is_up = |answer: &HttpAnswer| answer.text.contains(r#""state":"up""#);
     repeat(|| http.get("checks"), is_up);

@@ -23,7 +23,7 @@ struct SeriesEndLoop {
     peers: PeerClient,
     writes: Arc<WriteService>,
     scheduled: BTreeMap<HostId, ScheduledSearch>,
-    pending_write: Option<PendingWrite>,
+    pending_write: Option<PendingMarkers>,
     budget: MarkerBudget,
 }
 
@@ -34,7 +34,7 @@ struct ScheduledSearch {
 }
 
 /// Markers that are with the writer, kept in case they have to be submitted again.
-struct PendingWrite {
+struct PendingMarkers {
     ended: Vec<EndedSeries>,
     result: Receiver<Result<(), StoreError>>,
 }
@@ -143,7 +143,7 @@ impl SeriesEndLoop {
 
     fn submit(&mut self, ended: Vec<EndedSeries>) {
         let result = self.writes.submit_ends(ended.clone());
-        self.pending_write = Some(PendingWrite { ended, result });
+        self.pending_write = Some(PendingMarkers { ended, result });
     }
 }
 

@@ -61,7 +61,16 @@ impl SessionServer {
             LinkEvent::Readable { conn, stream } => {
                 self.connections.mark_readable(StreamAddress { conn, stream });
             }
-            LinkEvent::Writable { conn, stream } => self.flush(StreamAddress { conn, stream }),
+            LinkEvent::Writable { conn, stream } => {
+                // A sender that wants no answer stops the stream along with its message, which still has to be read.
+                let address = StreamAddress { conn, stream };
+                let is_unread = self.connections.stream(address).is_ok_and(|stream| {
+                    matches!(stream.role, StreamRole::Unassigned) && stream.send_queue.is_empty()
+                });
+                if !is_unread {
+                    self.flush(address);
+                }
+            }
             LinkEvent::Room { .. } => {}
             LinkEvent::Closed { conn, why } => {
                 self.agents.on_connection_closed(&self.connections, conn, &why);

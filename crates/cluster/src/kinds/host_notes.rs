@@ -20,12 +20,14 @@ pub struct HostNote {
 }
 
 impl HostNote {
+    /// Returns the command that stores it.
     #[must_use]
     pub fn command(&self) -> EncodedCommand {
         EncodedCommand::encode(KIND, self)
     }
 }
 
+/// Returns the notes of all machines.
 #[must_use]
 pub fn all(state: &AgreedState) -> Vec<HostNote> {
     let mut notes: Vec<HostNote> = load_all(state, KIND);
@@ -33,6 +35,7 @@ pub fn all(state: &AgreedState) -> Vec<HostNote> {
     notes
 }
 
+/// Returns the note of the machine with this name.
 #[must_use]
 pub fn of_machine(state: &AgreedState, name: &str) -> Option<HostNote> {
     load(state, &key(KIND, name.as_bytes()))
@@ -66,8 +69,10 @@ fn apply(state: &mut AgreedState, body: &Bytes) -> Result<u64, CommandRefusal> {
     Ok(0)
 }
 
+/// Keeps brokers that do not know notes out of a cluster that has had one.
 pub const FEATURE: ClusterFeature =
     ClusterFeature { name: "host-notes", is_in_use: |state| state.get(&USED).is_some() };
+/// The longest note or link.
 pub const TEXT_BYTES_MAX: usize = 1024;
 pub(super) const ENTRY: AgreedKind =
     AgreedKind { number: KIND, feature: Some(FEATURE), apply, is_kept_from_standalone: true };

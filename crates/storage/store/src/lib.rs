@@ -33,6 +33,7 @@
 
 mod change_log;
 mod config;
+mod continuity;
 mod counts;
 mod deletion;
 mod directory;
@@ -69,6 +70,8 @@ pub use compact::limit_changes::RemovalEstimate;
 pub use compact::spare::RawHistory;
 pub use compact::worker::MaintenanceWorker;
 pub use config::StoreConfig;
+#[doc(hidden)]
+pub use continuity::{AwaitedHost, HostInterruption};
 pub use counts::{SegmentSummary, StoreCounts};
 #[doc(hidden)]
 pub use deletion::SeriesDeletion;
@@ -85,8 +88,6 @@ pub use open::OpenedStore;
 #[doc(hidden)]
 pub use read::ended_series::{EndSearch, EndedSeries, SearchedHost};
 pub use read::handle::Store;
-#[doc(hidden)]
-pub use read::late_hosts::AwaitedHost;
 pub use read::levels::Resolution;
 #[doc(hidden)]
 pub use read::matching::CompiledMatcher;
@@ -123,8 +124,6 @@ pub use wal::durability::Durability;
 #[doc(hidden)]
 pub use wal::follower::{FollowedChunk, FollowedSample, WalFollower};
 pub use wal::report::{DurableFrames, RecoveryReport};
-#[doc(hidden)]
-pub use write::interruptions::HostInterruption;
 #[doc(hidden)]
 pub use write::name_sizes::{schema_bytes, staged_series_bytes};
 pub use write::samples::{HostSample, RemoteSeries};

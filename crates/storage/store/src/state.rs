@@ -93,8 +93,9 @@ pub(crate) struct StoreState {
     /// Whether the size cap waits for late rows to be rolled up. Relaxed: it guards no other data.
     pub(crate) awaits_rollups: AtomicBool,
     pub(crate) gaps: Mutex<Vec<crate::DataGap>>,
-    pub(crate) interruptions: Mutex<BTreeMap<strobe_wire::ids::HostId, crate::HostInterruption>>,
-    pub(crate) late_hosts: crate::read::late_hosts::LateHosts,
+    pub(crate) interruptions:
+        Mutex<BTreeMap<strobe_wire::ids::HostId, crate::continuity::HostInterruption>>,
+    pub(crate) late_hosts: crate::continuity::LateHosts,
     pub(crate) failures: crate::compact::failure_streak::FailureStreak,
     /// See [`crate::Store::conflicting_samples`]. Relaxed: it is only a count.
     pub(crate) conflicts: AtomicU64,
@@ -136,7 +137,7 @@ impl StoreState {
             awaits_rollups: AtomicBool::new(false),
             gaps: Mutex::default(),
             interruptions: Mutex::default(),
-            late_hosts: crate::read::late_hosts::LateHosts::default(),
+            late_hosts: crate::continuity::LateHosts::default(),
             failures: crate::compact::failure_streak::FailureStreak::default(),
             conflicts: AtomicU64::new(0),
             replaced: Mutex::default(),

@@ -61,8 +61,7 @@ fn a_disk_that_takes_nothing_holds_back_no_message() {
     // These take effect, so a person must not be led to repeat them.
     strobe.command(&["silence", "add", "alertname=Other", "--comment", "work"]).unwrap();
     strobe.command(&["ack", "alertname=Unsaved"]).unwrap();
-    let undone =
-        strobe.http.post_json("/api/strobe/v1/alerts/unack?filter=alertname%3DUnsaved", &json!({}));
+    let undone = strobe.http.post_form("/api/strobe/v1/alerts/unack", "filter=alertname%3DUnsaved");
     assert!(undone.json()["warning"].as_str().unwrap().contains("cannot be saved"));
 
     std::fs::remove_dir(&log).unwrap();

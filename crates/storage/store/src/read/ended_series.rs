@@ -20,7 +20,7 @@ use super::open_sections::{AgentSection, HostQuestion, HostSections, OpenSection
 use crate::labels::SeriesName;
 use crate::write::stale_markers::began_ms;
 use crate::{HostInterruption, Store};
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use strobe_wire::ids::HostId;
 use strobe_wire::schema::Labels;
 
@@ -63,6 +63,7 @@ struct HostEvidence {
 }
 
 impl SearchedHost {
+    /// Returns an interruption that no search has looked at yet.
     #[must_use]
     pub fn new(interruption: HostInterruption) -> Self {
         Self { interruption, is_open: true, ended_sections: BTreeSet::new() }
@@ -70,6 +71,7 @@ impl SearchedHost {
 }
 
 impl EndedSeries {
+    /// Returns how many series need a marker.
     #[must_use]
     pub fn count(&self) -> usize {
         self.names.len()
@@ -113,7 +115,10 @@ impl EndSearch {
 
     /// Returns each host with its series that have ended.
     pub fn finish(self) -> impl Iterator<Item = (SearchedHost, EndedSeries)> {
-        self.hosts.into_iter().map(HostEvidence::judge)
+        self.hosts.into_iter().map(|mut host| {
+            let ended = host.judge();
+            (host.searched, ended)
+        })
     }
 }
 
@@ -141,12 +146,20 @@ impl HostEvidence {
         Self { searched, question, later, boot_began_ms, found }
     }
 
-    fn judge(mut self) -> (SearchedHost, EndedSeries) {
+    fn judge(&mut self) -> EndedSeries {
         let HostInterruption { host, at_ms, is_down } = self.searched.interruption;
 
         // Some broker hears the host after all. When its rows come here again, that is another interruption.
         if is_down && self.found.has_later_rows {
             self.found.open.clear();
+        }
+
+        // A store that has got only one row of a section does not know its pace, but another may.
+        let paced = self.found.open.iter().filter(|section| section.step_ms != 0);
+        let steps_ms: HashMap<_, _> =
+            paced.map(|section| (section.name.clone(), section.step_ms)).collect();
+        for section in self.found.open.iter_mut().filter(|section| section.step_ms == 0) {
+            section.step_ms = steps_ms.get(&section.name).copied().unwrap_or(0);
         }
 
         let mut names = BTreeSet::new();
@@ -171,7 +184,7 @@ impl HostEvidence {
             let current = self.current_series();
             names.retain(|name| !current.contains(name) && !in_doubt.contains(name));
         }
-        (self.searched, EndedSeries { host, time_ms, names })
+        EndedSeries { host, time_ms, names }
     }
 
     fn has_ended(&self, open: &OpenSection) -> bool {

@@ -5,33 +5,14 @@
 
 use super::finder::SeriesFinder;
 use super::matching::CompiledMatcher;
+use crate::continuity::AwaitedHost;
 use crate::notices::LATE_NOTICE;
 use crate::write::head::{SeriesSource, SourceState};
 use crate::write::stale_markers::LOOKBACK_MS;
 use crate::{Store, TimeRange};
-use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use strobe_wire::ids::HostId;
 use strobe_wire::sync::lock;
-
-/// A host that is not known to be up or down, or has only just been heard.
-#[doc(hidden)]
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct AwaitedHost {
-    pub host: HostId,
-    /// It is late unless it has a row after this time.
-    pub due_ms: i64,
-    /// The longest usual time between two of its rows.
-    pub silence_ms: i64,
-}
-
-/// Both maps are by source. A query clones their `Arc`s, so that nobody waits for it.
-#[derive(Debug, Default)]
-pub(crate) struct LateHosts {
-    awaited: Mutex<Arc<HashMap<u128, AwaitedHost>>>,
-    /// When each began to send its spool.
-    replays_began_ms: Mutex<Arc<HashMap<u128, i64>>>,
-}
 
 impl Store {
     /// Replaces the hosts whose newest samples may still come.

@@ -54,7 +54,7 @@ pub(super) struct AgentSection {
 }
 
 impl Store {
-    /// Answers [`super::ended_series::EndSearch::question`]. A long answer leaves out the last hosts.
+    /// Answers the question of another broker's search for ended series. A long answer leaves out the last hosts.
     ///
     /// # Errors
     /// The question is malformed.

@@ -3,7 +3,6 @@
 //! Each source has a lock of its own. Remote-write series are staged first, and become rows of sections
 //! where they share their times ([`super::remote_staging`]).
 
-use super::interruptions::FrameContinuity;
 use super::remote_staging::RemoteStaging;
 use super::rest_directory::RestDirectory;
 use super::resting::{DirectoryLink, RestingSections};
@@ -11,6 +10,7 @@ use super::revision::Revision;
 use super::section::{HeadSection, RestingSection, SectionPhase};
 use crate::TimeRange;
 use crate::compact::coverage::FrameCoverage;
+use crate::continuity::FrameContinuity;
 use crate::names::{LabelFilter, SectionSchema};
 use crate::segment::schema_catalog::SchemaCatalog;
 use std::collections::BTreeMap;

@@ -6,34 +6,11 @@
 
 use super::head::SourceState;
 use crate::Store;
+use crate::continuity::HostInterruption;
 use crate::state::StoreState;
 use strobe_wire::frame::{FrameHeader, FrameKind};
-use strobe_wire::ids::{BootId, HostId};
+use strobe_wire::ids::HostId;
 use strobe_wire::sync::lock;
-
-/// A moment before which series of a host may have ended without a stale marker.
-#[doc(hidden)]
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct HostInterruption {
-    pub host: HostId,
-    /// The time of the first row after it, or of the `up` sample that reports the host as down.
-    pub at_ms: i64,
-    pub is_down: bool,
-}
-
-/// Follows the newest frames of one host. Spooled frames are older, and interrupt nothing.
-#[derive(Debug, Default)]
-pub(crate) struct FrameContinuity {
-    newest: Option<(BootId, u64)>,
-    /// Whether frames are missing since the last row.
-    is_interrupted: bool,
-    /// The time of the first row after the last interruption.
-    pub(super) resumed_ms: i64,
-    /// The time of the last spooled row. A spool is sent oldest first, so nothing earlier is still to come.
-    pub(crate) spooled_ms: i64,
-    /// Whether its last `up` was 0 or stale, and no row has come since.
-    is_down: bool,
-}
 
 impl Store {
     /// Takes the last interruption of each host since the previous call. Those in the WAL recur after a restart.

@@ -54,6 +54,13 @@ struct ShrinkingGroup<'a> {
     cutoff_ns: Option<i64>,
 }
 
+/// The greatest loses next: the largest service, and of equal ones that with the oldest entries.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct EvictionPriority {
+    service_bytes: u64,
+    oldest_ns: Reverse<i64>,
+}
+
 /// Returns the groups that lose entries.
 pub(super) fn choose_cutoffs(
     spaces: HashMap<&StreamGroup, GroupSpace>,
@@ -120,10 +127,12 @@ impl GroupClass<'_> {
 }
 
 impl ShrinkingGroup<'_> {
-    /// The largest service is first, and of equal ones that with the oldest entries. Returns `None` if it is empty.
-    fn priority(&self) -> Option<(u64, Reverse<i64>)> {
-        let oldest = self.space.slices.last()?;
-        Some((self.bytes / self.space.services.max(1), Reverse(oldest.newest_ns)))
+    /// Returns `None` if it is empty.
+    fn priority(&self) -> Option<EvictionPriority> {
+        Some(EvictionPriority {
+            service_bytes: self.bytes / self.space.services.max(1),
+            oldest_ns: Reverse(self.space.slices.last()?.newest_ns),
+        })
     }
 
     /// Takes the oldest slice with all others of its time, which no cutoff can separate. Returns their bytes.

@@ -1,0 +1,50 @@
+//! What the store knows of gaps in what hosts have sent.
+//!
+//! [`crate::write::interruptions`] notices them, and [`crate::read::late_hosts`] tells queries of those still to be filled.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex};
+use strobe_wire::ids::{BootId, HostId};
+
+/// A moment before which series of a host may have ended without a stale marker.
+#[doc(hidden)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct HostInterruption {
+    pub host: HostId,
+    /// The time of the first row after it, or of the `up` sample that reports the host as down.
+    pub at_ms: i64,
+    pub is_down: bool,
+}
+
+/// Follows the newest frames of one host. Spooled frames are older, and interrupt nothing.
+#[derive(Debug, Default)]
+pub(crate) struct FrameContinuity {
+    pub(crate) newest: Option<(BootId, u64)>,
+    /// Whether frames are missing since the last row.
+    pub(crate) is_interrupted: bool,
+    /// The time of the first row after the last interruption.
+    pub(crate) resumed_ms: i64,
+    /// The time of the last spooled row. A spool is sent oldest first, so nothing earlier is still to come.
+    pub(crate) spooled_ms: i64,
+    /// Whether its last `up` was 0 or stale, and no row has come since.
+    pub(crate) is_down: bool,
+}
+
+/// A host that is not known to be up or down, or has only just been heard.
+#[doc(hidden)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct AwaitedHost {
+    pub host: HostId,
+    /// It is late unless it has a row after this time.
+    pub due_ms: i64,
+    /// The longest usual time between two of its rows.
+    pub silence_ms: i64,
+}
+
+/// Both maps are by source. A query clones their `Arc`s, so that nobody waits for it.
+#[derive(Debug, Default)]
+pub(crate) struct LateHosts {
+    pub(crate) awaited: Mutex<Arc<HashMap<u128, AwaitedHost>>>,
+    /// When each began to send its spool.
+    pub(crate) replays_began_ms: Mutex<Arc<HashMap<u128, i64>>>,
+}
