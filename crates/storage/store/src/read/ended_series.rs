@@ -164,6 +164,7 @@ impl HostEvidence {
 
         let mut names = BTreeSet::new();
         let mut in_doubt = HashSet::new();
+        let mut sections_in_doubt = BTreeSet::new();
         let mut time_ms = at_ms.saturating_sub(1);
         for section in std::mem::take(&mut self.found.open) {
             let has_ended = is_down || self.has_ended(&section);
@@ -175,9 +176,13 @@ impl HostEvidence {
                 names.extend(series);
             } else {
                 self.searched.is_open = true;
+                sections_in_doubt.insert(section.id);
                 in_doubt.extend(series);
             }
         }
+
+        // Several stores may have one section. The next search has to ask for it unless all of them are done with it.
+        self.searched.ended_sections.retain(|id| !sections_in_doubt.contains(id));
 
         // A series may have moved to another section, even to one whose next row is still to come.
         if !names.is_empty() {

@@ -243,7 +243,7 @@ fn event() -> impl Strategy<Value = Event> {
 proptest! {
     #![proptest_config(ProptestConfig {
         rng_seed: proptest::test_runner::RngSeed::Fixed(1),
-        ..ProptestConfig::with_cases(150)
+        ..ProptestConfig::with_cases(300)
     })]
 
     #[test]
