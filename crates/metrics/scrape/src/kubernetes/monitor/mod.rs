@@ -97,6 +97,9 @@ impl Monitor<'_> {
             // These come last, so that no rule of the object can undo them.
             let own_namespace = json!({"target_label": "namespace", "replacement": self.namespace});
             relabeling.push(own_namespace.clone());
+            if endpoint["honorLabels"] == true || !metric_relabeling.is_empty() {
+                metric_relabeling.extend(relabeling::export_other_namespace(self.namespace));
+            }
             metric_relabeling.push(own_namespace);
         }
 

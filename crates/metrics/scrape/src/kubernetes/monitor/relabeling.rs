@@ -30,6 +30,22 @@ pub(super) fn target_rules(
     Ok(rules)
 }
 
+/// Returns rules that copy a series' `namespace` to `exported_namespace` unless it is `own`. Series that differ only in
+/// that label would otherwise become one when it is replaced.
+pub(super) fn export_other_namespace(own: &str) -> [Value; 5] {
+    const OTHER: &str = "__tmp_other_namespace";
+    let both = ["exported_namespace", OTHER];
+    [
+        json!({"source_labels": ["namespace"], "target_label": OTHER}),
+        // A namespace's name has no character that a pattern would take for an operator.
+        json!({"source_labels": ["namespace"], "regex": own, "target_label": OTHER, "replacement": ""}),
+        // As in Prometheus, a name that is taken gets the prefix once more.
+        json!({"source_labels": both, "regex": ".+;(.+)", "target_label": "exported_exported_namespace"}),
+        json!({"source_labels": both, "regex": ";(.+)", "target_label": "exported_namespace"}),
+        json!({"target_label": OTHER, "replacement": ""}),
+    ]
+}
+
 /// Translates `relabelings` or `metricRelabelings`.
 pub(super) fn own_rules(list: &Value) -> Result<Vec<Value>, MonitorError> {
     if items(list).len() > RULES_MAX {

@@ -141,6 +141,28 @@ fn only_a_trusted_object_reaches_beyond_its_namespace() {
 }
 
 #[test]
+fn confined_series_that_differ_only_in_their_namespace_stay_apart() {
+    let spec = json!({"endpoints": [{"honorLabels": true}]});
+    let job = read(&translate(MonitorKind::Service, false, &spec).unwrap());
+    let target = job.target(job.discovered_labels("10.0.0.1:80", &LabelSet::default())).unwrap();
+    for (series, wanted) in [
+        ("a", "namespace=shop"),
+        (r#"a{namespace="shop"}"#, "namespace=shop"),
+        (r#"a{namespace="shop-2"}"#, "exported_namespace=shop-2 namespace=shop"),
+        (
+            r#"a{namespace="b",exported_namespace="c"}"#,
+            "exported_exported_namespace=b exported_namespace=c namespace=shop",
+        ),
+    ] {
+        let labels = job.series_labels(&target, series.as_bytes(), BoundLabel::default());
+        let labels = labels.unwrap().unwrap().0.into_iter();
+        let found = labels.filter(|(name, _)| name.ends_with("namespace"));
+        let found: Vec<_> = found.map(|(name, value)| format!("{name}={value}")).collect();
+        assert_eq!(found.join(" "), wanted);
+    }
+}
+
+#[test]
 fn a_confined_series_keeps_its_namespace_whatever_the_object_or_the_target_says() {
     let forge = json!([{"targetLabel": "namespace", "replacement": "other"}]);
     let spec = json!({"endpoints": [{"honorLabels": true, "relabelings": forge, "metricRelabelings": forge}]});
