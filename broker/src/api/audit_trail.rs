@@ -99,11 +99,21 @@ impl AuditedCall<'_> {
         }
     }
 
+    /// Returns what the handler was given. If the body was refused, the query string is left.
+    fn form(&self) -> FormParams {
+        let form = self.route.decode_params(self.request);
+        form.or_else(|_| FormParams::of_query_string(self.request)).unwrap_or_default()
+    }
+
+    /// Returns whether a parameter may hold a password. No parser has accepted the URL of a refused call, so nobody
+    /// knows where in it one would begin and end.
+    fn may_be_secret(&self, name: &str, value: &str) -> bool {
+        self.response.status >= 400 && URL_PARAMS.contains(&name) && value.contains(['@', '?', '#'])
+    }
+
     fn params(&self, services: &Services) -> String {
-        // The entry shows what the handler was given. If the body was refused, the query string is left.
         let Self { route, request, requester, response, .. } = self;
-        let form = route.decode_params(request).or_else(|_| FormParams::of_query_string(request));
-        let form = form.unwrap_or_default();
+        let form = self.form();
 
         // People type their password into the field for the name, so only a user's name is kept of such a form.
         let is_link = route.is_at_alerting_broker && response.status == 200;
@@ -118,9 +128,21 @@ impl AuditedCall<'_> {
             .split(' ')
             // A typed name has no effect for somebody who is signed in.
             .filter(|name| *name != "by" || requester.account().is_none())
-            .flat_map(|name| form.all(name).map(move |value| format!("{name}={value}")));
+            .flat_map(|name| {
+                form.all(name).map(move |value| {
+                    format!(
+                        "{name}={}",
+                        if self.may_be_secret(name, value) { "***" } else { value }
+                    )
+                })
+            });
         let in_path = route.path_param(&request.path).map(str::to_owned);
         in_path.into_iter().chain(params).collect::<Vec<_>>().join(" ")
+    }
+
+    fn has_secret_param(&self) -> bool {
+        let form = self.form();
+        URL_PARAMS.iter().any(|name| form.all(name).any(|value| self.may_be_secret(name, value)))
     }
 
     fn outcome(&self) -> String {
@@ -136,6 +158,8 @@ impl AuditedCall<'_> {
                 format!("done: {}", body.lines().next().unwrap_or_default())
             }
             ..400 => "done".to_owned(),
+            // The message may quote any part of the parameter.
+            status if self.has_secret_param() => format!("refused ({status})"),
             status => {
                 // Scripts may read the owner's entries, which were released with the error's whole JSON.
                 let error = serde_json::from_str::<Value>(&body).unwrap_or_default();
@@ -152,4 +176,6 @@ impl AuditedCall<'_> {
 const AUDITED_PARAMS: &str = "host broker shard address base number reason canary now group tag check undo id \
     name file rule channel filter fingerprint duration by comment seed force import to user role only disabled \
     for lifetime_ms query start end request_id";
+/// The parameters into which people paste URLs.
+const URL_PARAMS: [&str; 3] = ["host", "address", "check"];
 const STRANGER_TEXT_MAX: usize = 160;

@@ -106,7 +106,18 @@ fn redact(text: &str) -> String {
             part.to_owned()
         }
     });
-    without_secrets(&parts.collect::<Vec<_>>().join(KEY_PREFIX))
+    without_secrets(&without_job_secrets(&parts.collect::<Vec<_>>().join(KEY_PREFIX)))
+}
+
+/// A job's URL is easily pasted where the job's name belongs.
+fn without_job_secrets(text: &str) -> String {
+    let is_in_secret = |letter: char| letter.is_ascii_alphanumeric() || "-_".contains(letter);
+    let mut parts = text.split(JOB_URL_PATH);
+    let mut hidden = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        hidden.extend([JOB_URL_PATH, "***", part.trim_start_matches(is_in_secret)]);
+    }
+    hidden
 }
 
 fn hide_secrets_in(value: &mut Value) {
@@ -122,4 +133,5 @@ fn hide_secrets_in(value: &mut Value) {
 const TEXT_MAX: usize = 500;
 /// Characters kept of the state before a change, and of that after it.
 const STATE_MAX: usize = 8_000;
+const JOB_URL_PATH: &str = "/api/strobe/v1/ping/";
 const KEY_PREFIX: &str = "strobe_";

@@ -201,3 +201,24 @@ fn both<'a>(entry: &'a Value, pointer: &str) -> [&'a Value; 2] {
     ["before", "after"]
         .map(|side| entry[side].pointer(pointer).unwrap_or_else(|| panic!("{entry}")))
 }
+
+#[test]
+fn what_is_pasted_into_a_refused_check_leaves_no_secret() {
+    let strobe = TestStrobe::start("audit-pasted", &[]);
+    let job_url = "https://strobe.test/api/strobe/v1/ping/hunter2-aB_3";
+    let checks =
+        ["u:hunter2@host/", "https://u:a'hunter2@host/", "https://u:a\" hunter2@host", job_url];
+    for check in checks {
+        for route in ["checks/new-url", "checks/remove"] {
+            assert!(strobe.owner("POST", route, &[("check", check)]).status >= 400, "{check}");
+        }
+    }
+    for check in &checks[..3] {
+        assert_eq!(strobe.owner("POST", "checks/add", &[("check", check)]).status, 400, "{check}");
+    }
+
+    let entries = strobe.audit();
+    let of_checks = entries.iter().filter(|entry| entry["what"].to_string().contains("checks/"));
+    assert_eq!(of_checks.count(), 11);
+    assert!(!format!("{entries:?}").contains("hunter2"), "{entries:?}");
+}
