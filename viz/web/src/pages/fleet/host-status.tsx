@@ -30,9 +30,11 @@ export function checkTag(info: ListedMachine | undefined): VNode | null {
   const countOf = (wanted: string) => info?.checks?.filter(({ state }) => state === wanted).length ?? 0;
   const state = ["down", "failing"].find((one) => countOf(one) > 0);
   if (!info || !state) return null;
+  const text = `${counted(countOf(state), "check")} ${state}`;
+  const tone = state === "down" ? "alarm" : "warn";
   return (
-    <a class="tag" href={link("/checks", { q: info.instance })} data-tone={state === "down" ? "alarm" : "warn"}>
-      {`${counted(countOf(state), "check")} ${state}`}
+    <a class="tag check-count" href={link("/checks", { q: info.instance })} title={text} data-tone={tone}>
+      {text}
     </a>
   );
 }
