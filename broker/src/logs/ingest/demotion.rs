@@ -52,7 +52,15 @@ struct RecentValues {
     this_hour: HashSet<u64>,
     /// Those that have not been seen again yet.
     last_hour: HashSet<u64>,
-    was_reported: bool,
+    reported: Vec<CrowdedLabel>,
+}
+
+/// What becomes of a new value of a label that has too many.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum CrowdedLabel {
+    Demoted,
+    KeptForRule,
+    KeptForReader,
 }
 
 impl LabelDemotion {
@@ -81,10 +89,16 @@ impl LabelDemotion {
             }
             let stays = |other: &&LogLabel| *other != label && !demoted.contains(other);
             let kept: Vec<_> = stream.labels.iter().filter(stays).cloned().collect();
-            if !dependents.is_read_by(&stream.labels, label)
-                && dependents.writer.treats_alike(&stream.labels, &kept)
-            {
+            let outcome = if dependents.is_read_by(&stream.labels, label) {
+                CrowdedLabel::KeptForReader
+            } else if !dependents.writer.treats_alike(&stream.labels, &kept) {
+                CrowdedLabel::KeptForRule
+            } else {
                 demoted.push(label.clone());
+                CrowdedLabel::Demoted
+            };
+            if which == DemotedLabels::Crowded {
+                self.report(&label.name, outcome);
             }
         }
         !demoted.is_empty() && demote(stream, &demoted)
@@ -123,28 +137,43 @@ impl LabelDemotion {
             values.this_hour.insert(hash);
             return true;
         }
-        if !std::mem::replace(&mut values.was_reported, true) {
-            log::warn!(
-                "the log label {} has {count} values; new ones are stored as structured metadata \
-                 (broker.logs.label_values_max)",
-                label.name
-            );
-        }
         false
+    }
+
+    /// Logs what becomes of a label's new values, once an hour for each outcome.
+    fn report(&mut self, name: &str, outcome: CrowdedLabel) {
+        let Some(values) = self.names.get_mut(name) else { return };
+        if values.reported.contains(&outcome) {
+            return;
+        }
+        values.reported.push(outcome);
+
+        let count = values.this_hour.len() + values.last_hour.len();
+        let effect = match outcome {
+            CrowdedLabel::Demoted => "new ones are stored as structured metadata",
+            CrowdedLabel::KeptForRule => {
+                "those on which a rule for retention or durability depends stay labels, and count towards \
+                 broker.logs.streams_max"
+            }
+            CrowdedLabel::KeptForReader => {
+                "those that the rights of a user or key require stay labels, and count towards broker.logs.streams_max"
+            }
+        };
+        log::warn!(
+            "the log label {name} has {count} values; {effect} (broker.logs.label_values_max)"
+        );
     }
 }
 
 impl LabelDependents<'_> {
-    /// Returns whether somebody may read a stream by a scope that tests `label`. No scope allows a stream that has lost
-    /// a label which it tests.
+    /// Returns whether somebody may read a stream by a scope that requires `label`. A scope that only excludes some
+    /// values does not count, since it would keep all others from ever being demoted.
     fn is_read_by(&self, labels: &[LogLabel], label: &LogLabel) -> bool {
         let value_of = |name: &str| {
             labels.iter().find(|label| label.name == name).map(|label| label.value.as_str())
         };
-        self.scopes.iter().any(|scope| {
-            scope.matchers().iter().any(|matcher| matcher.name == label.name)
-                && scope.allows(value_of)
-        })
+        let value_without = |name: &str| if name == label.name { None } else { value_of(name) };
+        self.scopes.iter().any(|scope| scope.allows(value_of) && !scope.allows(value_without))
     }
 }
 

@@ -172,7 +172,9 @@ fn a_crowded_label_stays_where_a_rule_or_a_reader_depends_on_it() {
     let retention_rules = vec![strobe_log_store::RetentionRule { matchers, retention_ms: 0 }];
     let config = rig.store.snapshot().config().clone();
     rig.store.set_config(LogStoreConfig { retention_rules, ..config });
-    rig.writer.reader_scopes = vec![strobe_promql::LabelScope::parse(r#"tenant="shop""#).unwrap()];
+    rig.writer.reader_scopes = [r#"tenant="shop""#, r#"user!="secret""#]
+        .map(|scope| strobe_promql::LabelScope::parse(scope).unwrap())
+        .into();
 
     for tenant in ["1", "2", "3", "bank", "shop"] {
         let labels = [("service_name", "s"), ("tenant", tenant), ("user", tenant)];

@@ -1,9 +1,10 @@
 //! Finds a line's own timestamp and level, in one pass where it can.
 
 use crate::config::{Detection, PipelineConfig, capture};
+use crate::entry::ReadTimes;
 use crate::fields::{RawField, json_fields, logfmt_fields};
 use crate::level::{FieldLevel, level_in_text, parse_level, redis_level};
-use crate::timestamp::{self, KeyedTime, ParsedTime, TimeFit, TimeKey, UsualTimeKey};
+use crate::timestamp::{self, KeyedTime, LineClock, ParsedTime, TimeFit, TimeKey, UsualTimeKey};
 use strobe_wire::logs::LogLevel;
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -41,9 +42,18 @@ impl LineHeader {
     }
 
     /// Returns the logger's time in a line, without knowledge of its source.
-    pub(crate) fn likeliest_time(config: &PipelineConfig, line: &[u8]) -> Option<ParsedTime> {
-        Self::read(config, line)
-            .chosen_time(line, &mut UsualTimeKey::default(), |_| TimeFit::Possible)
+    pub(crate) fn likeliest_time(
+        config: &PipelineConfig,
+        line: &[u8],
+        times: ReadTimes,
+    ) -> Option<ParsedTime> {
+        let fit_of = |time| LineClock::default().fit_of(time, &config.zone, times);
+        Self::read(config, line).chosen_time(
+            line,
+            &mut UsualTimeKey::default(),
+            times.is_live,
+            fit_of,
+        )
     }
 
     /// Returns the logger's time in the line that this was read from.
@@ -51,10 +61,14 @@ impl LineHeader {
         &self,
         line: &[u8],
         usual: &mut UsualTimeKey,
+        is_live: bool,
         fit_of: impl Fn(ParsedTime) -> TimeFit,
     ) -> Option<ParsedTime> {
         let time = self.time?;
-        Some(self.time_key.map_or(time, |key| usual.choose(line, KeyedTime { key, time }, fit_of)))
+        Some(
+            self.time_key
+                .map_or(time, |key| usual.choose(line, KeyedTime { key, time }, is_live, fit_of)),
+        )
     }
 
     pub(crate) fn detect(line: &[u8]) -> Self {

@@ -129,6 +129,11 @@ impl TraceState {
         }
         let is_indented = trimmed.len() < text.len();
 
+        // Rails repeats its tags on every line, even on empty ones.
+        if *self == Self::RubyHeader && without_tags(text).is_empty() {
+            return Some(LineRole::Tentative);
+        }
+
         *self = match *self {
             Self::RustMessage | Self::RustFrames | Self::RustHeader if is_rust_detail(text) => {
                 Self::RustFrames
@@ -257,19 +262,43 @@ fn is_ruby_error(text: &[u8]) -> bool {
     text.ends_with(b")") && ruby_method(text).is_some_and(|method| contains(method, b"': "))
 }
 
-/// Returns what follows the opening quote of a frame's method.
+/// Returns what follows the opening quote of a frame's method. A message that merely ends with a place is no frame.
 fn ruby_method(text: &[u8]) -> Option<&[u8]> {
+    let text = without_tags(text);
     let (place, after) = text.split_at(memchr::memmem::find(text, b":in ")?);
     let [b'`' | b'\'', method @ ..] = after.strip_prefix(b":in ")? else { return None };
-    place.last().is_some_and(u8::is_ascii_digit).then_some(method)
+
+    // Rails writes `actionpack (7.1.0) lib/metal.rb:6`.
+    let mut words = place.split(|&byte| byte == b' ');
+    let is_place = matches!(
+        [words.next(), words.next(), words.next(), words.next()],
+        [_, None, ..]
+            | [Some(b"from"), _, None, _]
+            | [_, Some([b'(', b'0'..=b'9', .., b')']), Some(_), None]
+    );
+    (is_place && place.last().is_some_and(u8::is_ascii_digit)).then_some(method)
 }
 
-/// `ActiveRecord::RecordNotFound (message):`
+/// `ActiveRecord::RecordNotFound (message):`, of which the message may go on in later lines.
 fn is_rails_exception(text: &[u8]) -> bool {
+    let text = without_tags(text);
     let is_name = |byte: &&u8| byte.is_ascii_alphanumeric() || **byte == b':';
-    text.ends_with(b"):")
-        && text.first().is_some_and(u8::is_ascii_uppercase)
-        && text.split_at(text.iter().take_while(is_name).count()).1.starts_with(b" (")
+    if !text.first().is_some_and(u8::is_ascii_uppercase) {
+        return false;
+    }
+    let (name, after) = text.split_at(text.iter().take_while(is_name).count());
+    after.starts_with(b" (")
+        && (text.ends_with(b"):") || contains(name, b"::") && !text.contains(&b')'))
+}
+
+/// Skips what Rails' tagged logging puts first, such as `[request-id] `.
+fn without_tags(mut text: &[u8]) -> &[u8] {
+    while text.starts_with(b"[")
+        && let Some(end) = memchr::memchr(b']', text)
+    {
+        text = text.split_at(end + 1).1.trim_ascii_start();
+    }
+    text
 }
 
 fn leading_name(text: &[u8]) -> &[u8] {

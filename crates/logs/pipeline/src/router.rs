@@ -60,7 +60,7 @@ impl LineRouter {
         let beginning = bytes.get(..LOOK_AHEAD_BYTES).unwrap_or(bytes);
         for line in beginning.split_inclusive(|&byte| byte == b'\n') {
             let Some(line) = line.strip_suffix(b"\n") else { return };
-            if let Some(time) = LineHeader::likeliest_time(&self.config, line)
+            if let Some(time) = LineHeader::likeliest_time(&self.config, line, times)
                 && self.point.clock.try_set(self.with_zone(time, times), &self.config.zone, times)
             {
                 return;
@@ -240,7 +240,7 @@ impl LineRouter {
         let header = LineHeader::read(&self.config, line.text);
         let time = match self.plain.slow_query_line(line.text, header.time.is_some()) {
             Some(in_query) if self.config.detects_timestamps() => in_query.time,
-            _ => header.chosen_time(line.text, &mut self.time_key, |time| {
+            _ => header.chosen_time(line.text, &mut self.time_key, times.is_live, |time| {
                 let time = self.hints.zone_offset_s.map_or(time, |offset_s| time.in_zone(offset_s));
                 self.point.clock.fit_of(time, &self.config.zone, times)
             }),

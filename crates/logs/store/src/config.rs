@@ -271,6 +271,12 @@ impl CompiledConfig {
         if self.settings.bytes_max == 0 { u64::MAX } else { self.settings.bytes_max }
     }
 
+    /// Returns how much of the size limit unsealed entries may take. They cannot be evicted, so others make room for
+    /// them. That has to stay within the tenth that protected streams leave, unless heads would become tiny.
+    pub(crate) fn unsealed_bytes_max(&self) -> u64 {
+        (self.bytes_max() / 16).max(SMALL_HEAD_BYTES).min(self.bytes_max() / 4)
+    }
+
     pub(crate) fn retentions_ns(&self) -> impl Iterator<Item = i64> {
         let rules = self.settings.retention_rules.iter().map(|rule| rule.retention_ms);
         rules.chain([self.settings.retention_ms]).map(to_ns)
@@ -307,6 +313,7 @@ fn is_on_level(matcher: &LabelMatcher) -> bool {
 
 /// Changes with the meaning of rules for levels, so that segments which were purged by another are looked at again.
 const LEVEL_TEST_VERSION: u32 = 2;
+const SMALL_HEAD_BYTES: u64 = 32 << 10;
 pub(crate) const SECOND_NS: i64 = 1_000_000_000;
 pub(crate) const MINUTE_NS: i64 = 60 * SECOND_NS;
 pub(crate) const HOUR_NS: i64 = 60 * MINUTE_NS;

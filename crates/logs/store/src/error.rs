@@ -32,7 +32,7 @@ pub enum LogStoreError {
     Backlog,
     /// A run would begin one stream too many.
     #[error(
-        "{0} log streams were written in the last hour, which is the limit; use fewer label values or raise broker.logs.streams_max"
+        "{0} log streams were written in the last hour, which is the limit; use fewer label values or raise broker.logs.streams_max. The broker's log names the labels with many values"
     )]
     TooManyStreams(usize),
     /// A run would begin one source too many.

@@ -60,7 +60,13 @@ fn ruby_traces_are_one_record() {
         "E, [2026-01-02T03:04:06.000000 #7] ERROR -- : declined (RuntimeError)\n/a/b.rb:3:in 'pay'\n/a/b.rb:9:in '<main>'",
         "F, [2026-01-02T03:04:07.000000 #7] FATAL -- :   \nActiveRecord::RecordNotFound (no user):\n  \n\
          app/controllers/users_controller.rb:4:in `show'\nactionpack (7.1.0) lib/metal.rb:6:in `send_action'",
+        "F, [2026-01-02T03:04:08.000000 #7] FATAL -- : [ab-12]   \n[ab-12] NoMethodError (no x):\n[ab-12]   \n[ab-12] app/a.rb:4:in `show'",
+        "F, [2026-01-02T03:04:09.000000 #7] FATAL -- :\nActiveRecord::StatementInvalid (PG::Error: no table\n\
+         LINE 1: SELECT\n        ^\n):\n\napp/a.rb:4:in `show'",
         "WARN deprecated call at a.rb:3:in 'pay'",
+        "  User Load (0.2ms)  SELECT 1",
+        "  ↳ app/a.rb:4:in `show'",
+        "called from app/a.rb:3:in `pay'",
     ]);
 }
 

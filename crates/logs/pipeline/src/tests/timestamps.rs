@@ -77,8 +77,16 @@ fn the_loggers_time_wins_over_other_fields() {
                 let mut live = Reading::new(&PipelineOptions::default());
                 live.times.is_live = true;
                 assert_eq!(live.push(line.repeat(6)).flush().times(), [NOW; 6], "new: {line}");
+
+                // A new line is dated rightly whatever key the lines before it had.
+                let others = format!("{other}={NOW}\n").repeat(6);
+                assert_eq!(
+                    live.push(others.repeat(2) + &line).flush().times(),
+                    [NOW; 19],
+                    "{line}"
+                );
                 assert_eq!(read(format!("{plain}{}", line.repeat(6))).times(), [NOW; 7], "{line}");
-                if own_rank < rank {
+                if own_rank < rank || line.starts_with(own) {
                     assert_eq!(read(&line).times(), [NOW], "alone: {line}");
                 }
             }

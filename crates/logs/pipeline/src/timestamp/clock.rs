@@ -3,7 +3,7 @@
 //! A line's own timestamp is completed with the source's zone and the nearest year. A line without one gets the time of
 //! the line before it in a backlog, so that it keeps its place, and the read time when it is live.
 
-use super::keys::TimeFit;
+use super::keys::{FitClass, TimeFit};
 use super::parse::{CivilTime, NS_PER_SECOND, ParsedTime};
 use crate::entry::ReadTimes;
 use crate::entry::UnwatchedWrites;
@@ -87,11 +87,15 @@ impl LineClock {
     /// Judges one of several times in a line.
     pub(crate) fn fit_of(&self, own: ParsedTime, zone: &TimeZone, times: ReadTimes) -> TimeFit {
         let Resolution::Plausible(time_ns) = self.resolve(own, zone, times) else {
-            return TimeFit::Impossible;
+            return TimeFit { class: FitClass::Impossible, distance_ns: u64::MAX };
         };
+        let distance_ns = time_ns.abs_diff(times.written_ns());
         let is_present =
-            times.is_live && (time_ns - times.now_ns).abs() / NS_PER_SECOND < DISORDER_S_MAX;
-        if is_present { TimeFit::Present } else { TimeFit::Possible }
+            times.is_live && distance_ns < (DISORDER_S_MAX * NS_PER_SECOND).unsigned_abs();
+        TimeFit {
+            class: if is_present { FitClass::Present } else { FitClass::Possible },
+            distance_ns,
+        }
     }
 
     /// Returns whether the last timestamp was read before `since_ns`.

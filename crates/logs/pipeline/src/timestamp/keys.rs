@@ -5,7 +5,8 @@
 //!
 //! 1. in a new line, a time that is the present one; and any possible time before an impossible one;
 //! 2. the key that the source's earlier lines have used;
-//! 3. the order of [`TimeKey`].
+//! 3. in a new line, the time that is nearest to the present. In a backlog the first, unless a later one both comes
+//!    earlier in [`TimeKey`] and is nearer to when the file was written. Each of these three signs can mislead alone.
 
 use super::parse::{NS_PER_SECOND, ParsedTime, parse_value, take_epoch};
 use crate::fields::{RawField, json_fields, logfmt_fields, member};
@@ -31,9 +32,16 @@ pub(crate) struct KeyedTime {
     pub(crate) time: ParsedTime,
 }
 
-/// How well a time fits the moment at which its line is read. The best is first.
+/// How well a time fits the moment at which its line was written.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TimeFit {
+    pub(crate) class: FitClass,
+    pub(crate) distance_ns: u64,
+}
+
+/// The best is first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) enum TimeFit {
+pub(crate) enum FitClass {
     Present,
     Possible,
     Impossible,
@@ -53,18 +61,27 @@ impl UsualTimeKey {
         &mut self,
         line: &[u8],
         first: KeyedTime,
+        is_live: bool,
         fit_of: impl Fn(ParsedTime) -> TimeFit,
     ) -> ParsedTime {
         // This is nearly every line, and saves reading the rest of it.
-        if first.key == self.key && self.trust == TRUST_MAX {
+        let is_trusted = first.key == self.key && self.trust == TRUST_MAX;
+        if is_trusted && (!is_live || fit_of(first.time).class == FitClass::Present) {
             return first.time;
         }
 
+        let better_of = |earlier: KeyedTime, later: KeyedTime| {
+            let is_unusual = |found: KeyedTime| self.trust == 0 || found.key != self.key;
+            let earlier_fit = fit_of(earlier.time);
+            let later_fit = fit_of(later.time);
+            let order =
+                (later_fit.class, is_unusual(later)).cmp(&(earlier_fit.class, is_unusual(earlier)));
+            let is_nearer = later_fit.distance_ns < earlier_fit.distance_ns;
+            let wins_tie = is_nearer && (is_live || later.key < earlier.key);
+            if order.is_lt() || order.is_eq() && wins_tie { later } else { earlier }
+        };
         let best_of = |fields: &mut dyn Iterator<Item = RawField<'_>>| {
-            fields.filter_map(|field| field_time(&field, line)).min_by_key(|found| {
-                let is_usual = self.trust > 0 && found.key == self.key;
-                (fit_of(found.time), !is_usual, found.key)
-            })
+            fields.filter_map(|field| field_time(&field, line)).reduce(better_of)
         };
         let best = if line.starts_with(b"{") {
             best_of(&mut json_fields(line))

@@ -32,9 +32,10 @@ impl WriterZone {
     #[must_use]
     pub fn of_file_end(config: &PipelineConfig, end: &[u8], modified_ns: i64) -> Option<Self> {
         let mut lines = end.rsplit(|&byte| byte == b'\n').take(SEARCHED_LINES_MAX);
+        let times = ReadTimes { now_ns: modified_ns, modified_ns, is_live: false };
         Self::of(
             config,
-            lines.find_map(|line| LineHeader::likeliest_time(config, line))?,
+            lines.find_map(|line| LineHeader::likeliest_time(config, line, times))?,
             modified_ns,
         )
     }

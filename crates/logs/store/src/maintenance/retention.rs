@@ -127,6 +127,6 @@ pub(super) fn excess_bytes(view: &StoreView, wal_bytes: u64) -> u64 {
     }
 
     // A burst may swell the WAL for a moment, but sealing shrinks it again.
-    let bytes_max = view.config.bytes_max();
-    (view.segment_bytes() + wal_bytes.min(bytes_max / 4)).saturating_sub(bytes_max)
+    let wal_bytes = wal_bytes.min(view.config.unsealed_bytes_max());
+    (view.segment_bytes() + wal_bytes).saturating_sub(view.config.bytes_max())
 }

@@ -230,6 +230,30 @@ fn a_small_service_keeps_its_lines_beside_any_number_of_larger_ones() {
     }
 }
 
+/// Unsealed lines count towards the limit, and cannot be evicted themselves.
+#[test]
+fn protected_lines_do_not_pay_for_the_unsealed_lines_of_a_flood() {
+    let mut trial = Trial::new(4, vec![rule("service_name", "audit", 365)]);
+    drop(trial.test);
+    trial.test =
+        TestStore::try_open(&trial.dir, trial.config.clone(), START_NS, StoreSizes::DEFAULT)
+            .unwrap();
+    trial.write("audit", 4000, START_NS - HOUR_NS..START_NS);
+    trial.test.compact();
+
+    let bytes_max = trial.test.store.stats().bytes * 100 / 85;
+    trial.test.store.set_config(LogStoreConfig { bytes_max, ..trial.config.clone() });
+    for _ in 0..100 {
+        let now_ns = trial.test.now_ns;
+        trial.write("flood", 40, now_ns..now_ns + SECOND_NS);
+        trial.test.pass(SECOND_NS);
+        assert!(trial.test.store.stats().bytes <= bytes_max);
+    }
+    let audit = trial.test.store.snapshot().streams(&service_is("audit"), 0..i64::MAX).unwrap();
+    assert!(trial.test.store.stats().evicted > 0);
+    assert_eq!(audit.iter().map(|stream| stream.entries).sum::<u64>(), 4000);
+}
+
 /// While a shortened default waits, the longer one is in force, and the rule is no longer than that.
 #[test]
 fn a_rule_protects_while_a_shorter_default_is_about_to_apply() {

@@ -288,7 +288,7 @@ impl LogWriter {
         let Some(first) = view.head.chunks().next() else { return false };
 
         // The WAL counts towards the size limit, and must leave most of it to the segments.
-        let bytes_max = self.shared.sizes.head_bytes.min(view.config.bytes_max() / 4);
+        let bytes_max = self.shared.sizes.head_bytes.min(view.config.unsealed_bytes_max());
         view.head.memory_bytes >= bytes_max
             || self.intake.now_ns.abs_diff(first.arrival_ns) >= HEAD_AGE_NS_MAX
             || first.epoch < view.deletions.last_number

@@ -38,6 +38,8 @@ pub(super) struct GroupCutoff {
 pub(super) struct SizeExcess {
     pub(super) excess_bytes: u64,
     pub(super) bytes_max: u64,
+    /// What the streams that are not protected have outside segments.
+    pub(super) unsealed_bytes: u64,
 }
 
 /// The groups that are protected, or those that are not.
@@ -64,7 +66,7 @@ struct EvictionPriority {
 /// Returns the groups that lose entries.
 pub(super) fn choose_cutoffs(
     spaces: HashMap<&StreamGroup, GroupSpace>,
-    SizeExcess { excess_bytes, bytes_max }: SizeExcess,
+    SizeExcess { excess_bytes, bytes_max, unsealed_bytes }: SizeExcess,
 ) -> HashMap<StreamGroup, GroupCutoff> {
     let mut protected = GroupClass::default();
     let mut others = GroupClass::default();
@@ -85,7 +87,7 @@ pub(super) fn choose_cutoffs(
 
     // The others' tenth has a margin of its own, or each of their new heads would cause a rewrite.
     let reserve_bytes = bytes_max / 10;
-    let spare_bytes = others.bytes().saturating_sub(reserve_bytes);
+    let spare_bytes = (others.bytes() + unsealed_bytes).saturating_sub(reserve_bytes);
     let mut taken_bytes = 0;
     if spare_bytes > 0 {
         taken_bytes += others.shrink(wanted_bytes.min(spare_bytes + reserve_bytes / 10));

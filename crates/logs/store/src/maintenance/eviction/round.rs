@@ -4,6 +4,7 @@ use super::cutoffs::{GroupCutoff, GroupSpace, SizeExcess, SpaceSlice, choose_cut
 use super::profile::{ProfileReader, SegmentProfile};
 use super::usage::{GroupShare, SegmentShares, SpaceUsage, StreamGroup};
 use crate::config::CompiledConfig;
+use crate::head::Head;
 use crate::segment::reader::Segment;
 use crate::state::{SharedState, StoreView};
 use crate::stream::LogStream;
@@ -108,7 +109,11 @@ impl EvictionRound {
             return eviction.map_or(EvictionStep::Done, EvictionStep::Evict);
         }
 
-        let excess = SizeExcess { excess_bytes, bytes_max: self.config.bytes_max() };
+        let excess = SizeExcess {
+            excess_bytes,
+            bytes_max: self.config.bytes_max(),
+            unsealed_bytes: unprotected_unsealed_bytes(view),
+        };
         let chosen = choose_cutoffs(self.spaces(view, usage), excess);
         self.unread = self.too_coarse(view, usage, &chosen);
         if !self.unread.is_empty() {
@@ -251,6 +256,13 @@ impl EvictedStreams {
     pub(in crate::maintenance) fn cutoff_ns(&self, stream: &LogStream) -> i64 {
         self.cutoffs.of(&self.shares.group_of(stream))
     }
+}
+
+fn unprotected_unsealed_bytes(view: &StoreView) -> u64 {
+    let chunks = view.heads().flat_map(Head::chunks);
+    let unprotected = chunks.filter(|chunk| !view.config.protects(&chunk.info.origin.stream));
+    let bytes: u64 = unprotected.map(|chunk| chunk.entries.as_bytes().len() as u64).sum();
+    bytes.min(view.config.unsealed_bytes_max())
 }
 
 /// Chooses when no planned segment can be rewritten. The groups that have to shrink then lose all that they have in
