@@ -8,7 +8,7 @@ use crate::settings::check_spec::AnyCheck;
 use crate::settings::host_checks::checks_for_all;
 use crate::system::clock::wall_ms;
 use strobe_cluster::kinds::job_runs::{JobChange, JobRecord};
-use strobe_cluster::kinds::targets::{CHECK, SITE_CHECKS, TargetRecord};
+use strobe_cluster::kinds::targets::{self, CHECK, SITE_CHECKS, TargetRecord};
 
 impl MachineService {
     /// Adds a check, or replaces its options. `replaced` is the label of another check that it takes the place of.
@@ -77,6 +77,13 @@ impl MachineService {
 
     pub(super) fn has_check(&self, name: &str, label: &str) -> Result<bool, ServiceError> {
         Ok(self.target(name)?.is_some_and(|target| find(&target, label).is_some()))
+    }
+
+    /// Returns the names under which a check with this label is kept.
+    pub(super) fn owners_of_check(&self, label: &str) -> Result<Vec<String>, ServiceError> {
+        let mut all = self.plane.read(targets::targets)?;
+        all.retain(|target| find(target, label).is_some());
+        Ok(all.into_iter().map(|target| target.name).collect())
     }
 
     pub(super) fn remove_check(&self, name: &str, label: &str) -> Result<(), ServiceError> {

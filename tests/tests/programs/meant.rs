@@ -54,6 +54,16 @@ fn a_hosts_silence_and_that_of_its_exporters_are_one_thing() {
     assert_eq!(known["matchers"], json!([r#"alertname="HostLost""#]));
     assert!(known["warning"].is_null(), "{known}");
     assert!(save("web-3")["warning"].as_str().unwrap().contains("no alert and no host"));
+
+    let both = [
+        ("filter", "instance=a"),
+        ("filter", "instance=b"),
+        ("duration", "1h"),
+        ("comment", "why"),
+    ];
+    assert!(
+        admin.post("silences", &both).json()["warning"].to_string().contains("matches no alert")
+    );
 }
 
 #[test]
@@ -62,7 +72,8 @@ fn setting_a_detail_keeps_the_others_also_over_a_restart() {
     let add = ["hosts", "add", "db-1", "--address", "127.0.0.1", "--check", "tcp:1"];
     strobe.command(&[&add[..], &["--tag", "old,db"]].concat()).unwrap();
     let set = |more: &[&str]| strobe.command(&[&["hosts", "set", "db-1"], more].concat());
-    set(&["--tag", "team=shop", "--untag", "old", "--note", "Rack 4 🙂"]).unwrap();
+    let said = set(&["--tag", "team=shop", "--untag", "old", "--note", "Rack 4 🙂"]).unwrap();
+    assert!(said.contains("A tag is no label"), "{said}");
     set(&["--link", "https://wiki.test/db-1"]).unwrap();
     set(&["--link", "javascript:alert(1)"]).unwrap_err();
 
@@ -123,6 +134,10 @@ fn the_end_of_a_jobs_message_is_kept_for_those_who_may_see_the_job() {
     let text = streams[0]["values"][0][1].as_str().unwrap();
     assert!(text.ends_with(".\n3 files copied") && text.len() <= 4096, "{text}");
     assert_eq!(streams_of("bank"), json!([]));
+
+    let why = strobe.command(&["checks", "pause", "job:Nightly-backup"]).unwrap_err();
+    assert!(why.contains(r#""Nightly backup"; name that with --host"#), "{why}");
+    strobe.command(&["checks", "pause", "job:Nightly-backup", "--host", "Nightly backup"]).unwrap();
 }
 
 #[test]
@@ -131,7 +146,7 @@ fn an_edited_channel_keeps_its_secrets_and_one_without_a_recipient_is_refused() 
     let admin = strobe.with_key(&strobe.create_key("admin", "administrator", ""));
     let url = format!("url={}/-/healthy?secret=hunter2", strobe.http.url());
     let only = ["--only", "severity=critical", "--only", "severity=warning"];
-    let add = ["alerts", "add-channel", "ops", "webhook", &url];
+    let add = ["alerts", "add-channel", "ops", "webhook", &url, "bearer_token=t"];
     strobe.command(&[&add[..], &only].concat()).unwrap();
 
     let waits_for_route = |label, receiver| {
@@ -146,9 +161,13 @@ fn an_edited_channel_keeps_its_secrets_and_one_without_a_recipient_is_refused() 
     assert!(admin.post_json("channels/add", &edit).json()["warnings"].to_string().contains("db-9"));
     waits_for_route("instance=db-9", "ops");
     let listed = admin.json("channels/added");
-    assert_eq!(listed["channels"][0]["secrets"], json!(["url"]));
+    assert_eq!(listed["channels"][0]["secrets"], json!(["bearer_token", "url"]));
     assert!(!listed.to_string().contains("hunter2"));
     assert!(strobe.command(&["alerts", "export"]).unwrap().contains("hunter2"));
+
+    let settings = json!({"url": "http://localhost:1/"});
+    let moved = json!({"name": "ops", "kind": "webhook", "settings": settings, "replace": true});
+    assert!(admin.post_json("channels/add", &moved).text.contains("again: bearer_token"));
 
     let chat = ["alerts", "add-channel", "chat", "rocketchat", "token=a", "token_id=b"];
     assert!(strobe.command(&chat).unwrap_err().contains("needs a recipient"));

@@ -3,7 +3,7 @@
 //! They are kept as a routing of their own making, in JSON. An operator's file is never rewritten. Only listed
 //! settings are accepted, because others would let an administrator read the broker's files or run commands.
 
-use super::known_names::unknown_host_warnings;
+use super::known_names::{futility_warning, unknown_host_warnings};
 use super::params::parse_matchers;
 use crate::alerting::AlertingServices;
 use crate::alerting::files::{FORM_GROUP_INTERVAL, NamedText, ROUTING_NAME, RoutingFiles};
@@ -95,7 +95,7 @@ pub(crate) fn add(
         if channel.replace {
             let old = receivers.iter_mut().find(|other| other.receiver["name"] == channel.name);
             let old = old.ok_or_else(|| ServiceError::not_found(NO_SUCH_CHANNEL))?;
-            let edited = channel.with_secrets_of(old.to_form());
+            let edited = channel.with_secrets_of(old.to_form())?;
             *old = edited.to_stored()?;
             warnings.replace(edited.warnings());
             return Ok(());
@@ -121,7 +121,9 @@ pub(crate) fn add(
     call.note(AuditNote { after, ..AuditNote::default() });
 
     let mut warnings = warnings.take();
-    warnings.extend(unknown_host_warnings(call, &parse_matchers(&channel.filter)?));
+    let filter = parse_matchers(&channel.filter)?;
+    warnings.extend(unknown_host_warnings(call, &filter));
+    warnings.extend(futility_warning(&filter));
     Ok(Json(SavedChannel { name: channel.name, warnings }))
 }
 
@@ -300,12 +302,32 @@ impl NewChannel {
         Ok(AddedChannel { receiver: self.receiver()?, route: self.route()? })
     }
 
-    /// Fills in the secrets that an edit leaves out.
-    fn with_secrets_of(&self, old: Self) -> Self {
-        let mut settings = old.settings;
-        settings.retain(|key, _| old.kind == self.kind && is_secret(key));
-        settings.extend(self.settings.clone());
-        Self { settings, ..self.clone() }
+    /// Fills in the secrets that an edit leaves out. They never go to another server than they were given for.
+    fn with_secrets_of(&self, old: Self) -> Result<Self, ServiceError> {
+        let mut kept = old.settings.clone();
+        kept.retain(|key, _| {
+            old.kind == self.kind && is_secret(key) && !self.settings.contains_key(key)
+        });
+        let kept_keys: Vec<_> = kept.keys().cloned().collect();
+        kept.extend(self.settings.clone());
+
+        let edited = Self { settings: kept, ..self.clone() };
+        if !kept_keys.is_empty() && edited.server() != old.server() {
+            let why = format!(
+                "the channel's server changes, so enter these again: {}",
+                kept_keys.join(", ")
+            );
+            return Err(ServiceError::invalid(why));
+        }
+        Ok(edited)
+    }
+
+    /// Returns where its messages go, unless that is its service's default.
+    fn server(&self) -> Option<String> {
+        let text =
+            SERVER_KEYS.iter().find(|key| self.has(key)).map(|key| self.settings[*key].trim())?;
+        let url = url::Url::parse(text).ok().filter(url::Url::has_host);
+        Some(url.map_or_else(|| text.to_owned(), |url| url.origin().ascii_serialization()))
     }
 
     fn has(&self, key: &str) -> bool {
@@ -412,6 +434,7 @@ const OPEN_KEYS: [&str; 10] = [
     "to_user",
     "provider",
 ];
+const SERVER_KEYS: [&str; 4] = ["url", "api_url", "webhook_url", "smarthost"];
 const RECIPIENT_KEYS: [[&str; 2]; 2] = [["rocketchat", "channel"], ["wechat", "to_user"]];
 const NO_SUCH_CHANNEL: &str = "no added channel has that name";
 const CHANNELS_MAX: usize = 50;

@@ -5,6 +5,7 @@ use crate::alerting::rules::rule_set::RuleFileOrigin;
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
 use serde_json::Value;
+use std::collections::HashMap;
 use strobe_promql::QueryOutput;
 use strobe_rules::matcher::{LabelMatcher, MatchOperator, MatcherSet};
 
@@ -67,6 +68,29 @@ pub(super) fn unknown_host_warnings(
     unknown.map(|name| format!("no host named {name:?} has recent samples")).collect()
 }
 
+/// Warns of matchers that ask for two values of one label, or for a usual severity in another case.
+pub(super) fn futility_warning(matchers: &MatcherSet) -> Option<String> {
+    let equalities = matchers.0.iter().filter(|matcher| matcher.operator() == MatchOperator::Equal);
+    let mut values = HashMap::new();
+    for matcher in equalities {
+        let name = matcher.name();
+        let first = *values.entry(name).or_insert_with(|| matcher.value());
+        if first != matcher.value() {
+            let either = format!("{}|{}", regex::escape(first), regex::escape(matcher.value()));
+            return Some(format!(
+                "this matches no alert, since all matchers must hold; for either value, write {name}=~{either:?}"
+            ));
+        }
+    }
+
+    let severities = matchers.0.iter().filter(|matcher| matcher.name() == "severity");
+    severities.flat_map(literal_values).find_map(|value| {
+        let usual = SEVERITIES.iter().find(|usual| usual.eq_ignore_ascii_case(&value))?;
+        (*usual != value)
+            .then(|| format!("the default rules have the severity {usual:?}, not {value:?}"))
+    })
+}
+
 /// Returns the values that a matcher accepts, if it only lists them.
 fn literal_values(matcher: &LabelMatcher) -> Vec<String> {
     match matcher.operator() {
@@ -118,6 +142,7 @@ fn is_host(call: &ServiceCall<'_, AlertingServices>, name: &str) -> Result<bool,
     }
 }
 
+const SEVERITIES: [&str; 2] = ["critical", "warning"];
 /// Each costs a query.
 const NAMES_MAX: usize = 32;
 const QUERY_MS_MAX: u64 = 5_000;

@@ -2,7 +2,7 @@
 //! so that the client's clock does not matter.
 
 use super::exporter_silences::{ExporterTwins, matchers_for_exporters, misses_exporters};
-use super::known_names::resolve_words;
+use super::known_names::{futility_warning, resolve_words};
 use super::params::{DEFAULT_LIMIT, PageParams, parse_duration_ms, parse_matchers, required_text};
 use crate::alerting::AlertingServices;
 use crate::alerting::visibility::VisibleAlerts;
@@ -150,6 +150,7 @@ pub(crate) fn save(
     });
     let words = resolve_words(call, &draft.word)?;
     matchers.0.extend(words.matchers);
+    let futility = futility_warning(&matchers);
 
     let mut silence = AlertSilence {
         id: draft.id.unwrap_or_default(),
@@ -198,6 +199,7 @@ pub(crate) fn save(
     let warnings = words
         .warnings
         .into_iter()
+        .chain(futility)
         .chain(saved.warning)
         .chain(call.services.alerts.unsaved_warning());
     let warning = warnings.reduce(|first, second| format!("{first}; {second}"));

@@ -167,6 +167,28 @@ pub(crate) fn ping(call: &ServiceCall<'_, HostServices>) -> Result<PlainText, Se
 
 impl CheckAddress {
     fn resolve(&self, call: &ServiceCall<'_, HostServices>) -> Result<CheckKey, ServiceError> {
+        let resolved = self.resolve_as_typed(call);
+        if let Ok([name, label]) = &resolved
+            && call.services.machines.has_check(name, label)?
+        {
+            return resolved;
+        }
+
+        // Lists show a job's name, which does not tell under which host it is kept.
+        let Some(title) = job_title(&self.check) else { return resolved };
+        let label = format!("job:{}", JobSpec::name_for(title));
+        match call.services.machines.owners_of_check(&label)?.first() {
+            Some(owner) => Err(ServiceError::not_found(format!(
+                "{label} is kept under the host {owner:?}; name that with --host"
+            ))),
+            None => resolved,
+        }
+    }
+
+    fn resolve_as_typed(
+        &self,
+        call: &ServiceCall<'_, HostServices>,
+    ) -> Result<CheckKey, ServiceError> {
         let check = meant_check(call, &self.check)?;
         let asked = host_of(self.host.as_deref(), &self.check, &check)?;
         Ok([

@@ -55,7 +55,10 @@ pub(crate) fn set(
     let machines = &call.services.machines;
     let name = machines.resolve_name(asked)?.ok_or_else(|| unknown_machine(asked))?;
     machines.set_details(&name, &edit)?;
-    Ok(PlainText(format!("Saved {name}.")))
+
+    let looks_like_label = edit.added_tags.iter().any(|tag| tag.contains('='));
+    let remark = " A tag is no label: to route alerts by it, add it to the setting agent.labels.";
+    Ok(PlainText(format!("Saved {name}.{}", if looks_like_label { remark } else { "" })))
 }
 
 fn parse_note(text: &str) -> Result<String, ServiceError> {
