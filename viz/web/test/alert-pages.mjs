@@ -478,6 +478,13 @@ test("a bare Strobe explains its empty pages, offers no change it refuses, and i
       }
       await sees(page, "No notifications are sent");
 
+      await follow(page, "Channels");
+      await page.getByRole("button", { name: "Add channel" }).first().click();
+      await page.getByRole("dialog").getByText("cannot save because broker.alerts.http_changes is off").waitFor();
+      await page.keyboard.press("Escape");
+      await follow(page, "Active");
+      await sees(page, "No alerts are firing");
+
       await bare.stop();
       await sees(page, "Cannot load alerts");
       assert.equal(await page.getByText("No alerts are firing").isVisible(), false);

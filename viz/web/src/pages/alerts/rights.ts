@@ -7,6 +7,11 @@ import { alertSummary } from "../../api/alert-summary";
 /** Computed, so that its readers do not render again with every summary. */
 const acceptsChanges = computed(() => alertSummary.value?.can_change !== false);
 
+/** Whether `broker.alerts.http_changes` is off, so that not even an administrator can make changes here. */
+export function isReadOnlyBySetting(): boolean {
+  return !acceptsChanges.value;
+}
+
 /** Whether the user may acknowledge, silence and test channels. */
 export function canChange(): boolean {
   return account().may.alerting && acceptsChanges.value;

@@ -17,7 +17,7 @@ import { Hint, Notice } from "../../../ui/status";
 import { errorSentence, sentence } from "../../../ui/text";
 import { confirmChange } from "../../../ui/toast";
 import { confirmWithWarnings } from "../parts";
-import { canEditChannels } from "../rights";
+import { canEditChannels, isReadOnlyBySetting } from "../rights";
 import { FilterFields, SettingField } from "./fields";
 import { addChannelCommand, CHANNEL_KINDS, type ChannelDraft, initialValue, newChannel, settingsOf } from "./kinds";
 
@@ -61,7 +61,13 @@ function AddChannelDialog(): VNode {
   if (!canEditChannels())
     return (
       <InfoDialog title="Add a channel">
-        <NeedsLink />
+        {isReadOnlyBySetting() ? (
+          <Notice tone="info">
+            This form cannot save because broker.alerts.http_changes is off. Fill it in, then run the command below.
+          </Notice>
+        ) : (
+          <NeedsLink />
+        )}
         {fields}
         <AddCommand draft={draft} typed={typed} />
         <Hint>To keep a secret out of the shell's history, replace it with @FILE.</Hint>
