@@ -318,6 +318,7 @@ test("an operator adds a job, sees its URL once, and replaces it", () =>
     const url = await takeUrl();
     await row(page, "job:Nightly-backup", "team=db", "waiting for the first run").getByRole("link").click();
     await card(page, "Summary", /every 1d · grace 1h.*never.*Next run due.*in (1 d|23 h)/).waitFor();
+    await isOn(page, "Nightly backup");
 
     await ping(`${url}/start`);
     await sees(page, "Running since");
@@ -345,6 +346,15 @@ test("an operator adds a job, sees its URL once, and replaces it", () =>
     assert.equal(await ping(await takeUrl()), 200);
     assert.equal(await ping(url), 404);
   }));
+
+test("the page of a host's job is titled with the job, and names the host", async (t) => {
+  await strobe.command("checks", "add", "job:vacuum", "--host", "db-1", "--every", "1d");
+  t.after(() => strobe.command("checks", "remove", "job:vacuum", "--host", "db-1"));
+  await visit("vera", "#/checks/detail?host=db-1&check=job:vacuum", async (page) => {
+    await card(page, "Summary", /Host\s*db-1/).waitFor();
+    await isOn(page, "vacuum");
+  });
+});
 
 test("a job's printed commands record a run with the default certificate, and fail on a redirect", async (t) => {
   const own = await startStrobe({ args: ["--https", "always", "--no-agent", "--default-rules", "false"] });

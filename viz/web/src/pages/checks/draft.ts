@@ -152,6 +152,16 @@ function isRequested({ instance, check }: ListedCheck, request: CheckRequest): b
   return isHashed ? check.startsWith("job:") && instance === title : check === jobLabel(title);
 }
 
+/** Returns the name of a job, or null for any other check. */
+export function jobName({ instance, check }: Pick<ListedCheck, "instance" | "check">): string | null {
+  const [, label] = /^job:(.+)/.exec(check) ?? [];
+  if (!label) return null;
+
+  // A job without a host is listed under its title, which has the spaces and other characters that its label lacks.
+  const isHashedTitle = /[^\w. -]/.test(instance) && /(^|-)[0-9a-f]{6,}$/.test(label);
+  return isHashedTitle || check === jobLabel(instance) ? instance : label;
+}
+
 /** The broker lists the job "Nightly backup" as `job:Nightly-backup`. */
 function jobLabel(title: string): string {
   return `job:${title.replaceAll(" ", "-")}`;

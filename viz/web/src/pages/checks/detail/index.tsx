@@ -12,7 +12,7 @@ import { Page } from "../../../ui/page";
 import { QueryView } from "../../../ui/query-view";
 import { EmptyState } from "../../../ui/status";
 import { CheckActions, PinButton } from "../actions";
-import { isSameCheck } from "../draft";
+import { isSameCheck, jobName } from "../draft";
 import { checkKey, fingerprintText, LIST_POLLING, labelTexts, latencyText, settingsText } from "../listing";
 import { Address, CheckState } from "../status";
 import { CertificatesCard } from "./certificates-card";
@@ -32,7 +32,7 @@ export default function CheckPage(): VNode {
 
   return (
     <Page
-      title={host || "Check"}
+      title={jobName({ instance: host, check: wanted }) ?? (host || "Check")}
       class="column check-page"
       actions={check && <CheckActions check={check} checks={checks} place="detail" />}
     >
@@ -67,6 +67,7 @@ function SummaryCard({ check }: { check: ListedCheck }): VNode {
         <Address text={check.check} />
       </code>
     ),
+    Host: job && jobName(check) !== check.instance && check.instance,
     [job ? "Schedule" : "Options"]: settingsText(check),
     "Last run": job && (job.last_run_ms ? timeText(job.last_run_ms) : "never"),
     "Running since": job?.running_since_ms && timeText(job.running_since_ms),
