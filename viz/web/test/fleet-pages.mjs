@@ -85,6 +85,29 @@ test("30 hosts fit on a laptop and 8 on a phone, and the menu has every page", a
   await visit("#/", fitting(8), { prepare: withExtraHosts(40), axe: true, colorScheme: "dark", ...PHONE });
 });
 
+test("a host's count of checks includes its jobs, and leaves room for its name at every width", async () => {
+  const checks = ["job:backup", "tcp:80"].map((check) => ({ instance: "node-1", check, state: "down" }));
+  const prepare = async (page) => {
+    await withExtraHosts(4)(page);
+    await page.route("**/api/strobe/v1/checks", (route) => route.fulfill({ json: checks }));
+  };
+  const act = async (page) => {
+    await shows(page, ".host-card .check-count", ["2 checks down"]);
+    await field(page, "Table").check();
+    await shows(page, ".fleet .check-count", ["2 checks down"]);
+
+    const row = page.locator(".fleet tr", { hasText: "node-1" });
+    await row.getByRole("link", { name: "1 alert" }).waitFor();
+    for (const width of [1366, 1280, 1241, 1150, 800, 360]) {
+      await page.setViewportSize({ width, height: 800 });
+      const isWhole = () => row.locator(".host").evaluate((name) => name.scrollWidth <= name.clientWidth);
+      await until(`the name is whole at ${width} px`, isWhole);
+    }
+  };
+  await strobe.fire([{ labels: { alertname: "Busy", instance: "node-1" } }]);
+  await visit("#/", act, { prepare });
+});
+
 test("labels become columns and groups, and the filter finds machines without an agent", async () => {
   const act = async (page) => {
     await shows(page, ".fleet thead [data-column=label]", ["rack", "site"]);

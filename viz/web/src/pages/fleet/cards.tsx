@@ -2,6 +2,7 @@
 
 import type { ReadonlySignal } from "@preact/signals";
 import type { VNode } from "preact";
+import type { ListedCheck } from "../../api/generated";
 import type { LiveHost } from "../../api/types/live";
 import { hostLink } from "../../app/links";
 import { Sparkline } from "../../charts/sparkline";
@@ -20,10 +21,11 @@ interface CardsProps {
   /** The names of all hosts, so that typing a filter causes no queries. */
   instances: string[];
   inventory: Inventory;
+  checksByHost: ReadonlyMap<string, ListedCheck[]>;
   nowMs: ReadonlySignal<number>;
 }
 
-interface CardProps extends Pick<CardsProps, "inventory" | "nowMs"> {
+interface CardProps extends Pick<CardsProps, "inventory" | "checksByHost" | "nowMs"> {
   entry: HostEntry;
   earlier: Readings | undefined;
   /** Cards beside each other keep the scale to 100 %, so that their lines can be compared. */
@@ -50,7 +52,7 @@ const SHARE_SCALES = [0.1, 0.25, 0.5];
 const FULL_SCALE = { max: 1, label: "" };
 const RATE_SCALE_MIN = 1024;
 
-export function HostCards({ entries, instances, inventory, nowMs }: CardsProps): VNode {
+export function HostCards({ entries, instances, inventory, checksByHost, nowMs }: CardsProps): VNode {
   const earlier = useEarlierReadings(instances);
   return (
     <>
@@ -60,7 +62,7 @@ export function HostCards({ entries, instances, inventory, nowMs }: CardsProps):
           return (
             <HostCard
               key={id}
-              {...{ entry, inventory, nowMs }}
+              {...{ entry, inventory, checksByHost, nowMs }}
               earlier={earlier?.get(instance)}
               isAlone={entries.length === 1}
             />
@@ -72,7 +74,7 @@ export function HostCards({ entries, instances, inventory, nowMs }: CardsProps):
   );
 }
 
-function HostCard({ entry, inventory, nowMs, earlier, isAlone }: CardProps): VNode {
+function HostCard({ entry, inventory, checksByHost, nowMs, earlier, isAlone }: CardProps): VNode {
   const host = entry.host.value;
   const info = inventory.hosts?.get(host.id);
   const { cpu, memory, diskBusy, received, sent } = useCardTrends(host, nowMs.value, earlier);
@@ -95,7 +97,7 @@ function HostCard({ entry, inventory, nowMs, earlier, isAlone }: CardProps): VNo
         </h2>
         {hostBadge(host, inventory.notAlwaysOn.has(host.instance))}
         {alertTag(host.instance)}
-        {checkTag(info)}
+        {checkTag(info, checksByHost.get(host.instance))}
         {reason(host, inventory.faults.get(host.instance), nowMs)}
       </header>
       {about && <p class="why">{about}</p>}

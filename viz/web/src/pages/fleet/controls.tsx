@@ -26,7 +26,7 @@ interface FleetControlsProps {
 }
 
 /** The width below which fleet.css gives each host 2 lines. */
-const NARROW = "(max-width: 1100px)";
+const NARROW = "(max-width: 1240px)";
 const LAYOUT_CHANGES: Record<FleetLayout, Partial<FleetView>> = {
   cards: { heat: null, wantsTable: false, sort: "", groupBy: "", columns: null },
   table: { heat: null, wantsTable: true },

@@ -3,7 +3,7 @@
 import type { ReadonlySignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { alertsOf, toneOf } from "../../api/alert-summary";
-import type { ListedMachine } from "../../api/generated";
+import type { ListedCheck, ListedMachine } from "../../api/generated";
 import type { LiveHost } from "../../api/types/live";
 import { alertsLink, link } from "../../app/links";
 import { ago, counted, format } from "../../ui/format";
@@ -25,9 +25,13 @@ export function hostBadge({ state }: LiveHost, mayBeOff: boolean): VNode {
   );
 }
 
-/** Counts the host's checks that are down, or else those that fail. */
-export function checkTag(info: ListedMachine | undefined): VNode | null {
-  const countOf = (wanted: string) => info?.checks?.filter(({ state }) => state === wanted).length ?? 0;
+/**
+ * Counts the host's checks that are down, or else those that fail. `listed` is its part of the list of checks. Until
+ * that has loaded, the checks of `info` stand in, which lack the jobs.
+ */
+export function checkTag(info: ListedMachine | undefined, listed: ListedCheck[] | undefined): VNode | null {
+  const checks = listed ?? info?.checks ?? [];
+  const countOf = (wanted: string) => checks.filter(({ state }) => state === wanted).length;
   const state = ["down", "failing"].find((one) => countOf(one) > 0);
   if (!info || !state) return null;
   const text = `${counted(countOf(state), "check")} ${state}`;

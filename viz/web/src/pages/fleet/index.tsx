@@ -5,7 +5,7 @@ import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useMemo, useRef, useState } from "preact/hooks";
 import { get } from "../../api/client";
-import type { ListedMachine } from "../../api/generated";
+import type { ListedCheck, ListedMachine } from "../../api/generated";
 import { useQuery } from "../../api/query";
 import { type PageProps, replaceQuery } from "../../app/router";
 import { DialogOutlet } from "../../ui/dialog";
@@ -30,6 +30,7 @@ import { useGroups, useLiveFleet } from "./updates";
 import { CARD_HOSTS_MAX, type FleetView, layoutOf, parseView, viewQuery } from "./view";
 
 const HOSTS_REFRESH_MS = 15_000;
+const CHECKS_REFRESH_MS = 10_000;
 const DEFAULT_LABEL_COLUMNS = 2;
 
 export default function FleetPage({ query }: PageProps): VNode {
@@ -44,6 +45,10 @@ export default function FleetPage({ query }: PageProps): VNode {
   const { data: hosts } = useQuery((signal) => get("/api/strobe/v1/hosts", {}, signal), [], {
     everyMs: HOSTS_REFRESH_MS,
   });
+  const { data: checks } = useQuery((signal) => get("/api/strobe/v1/checks", {}, signal), [], {
+    everyMs: CHECKS_REFRESH_MS,
+  });
+  const checksByHost = useMemo(() => byInstance(checks ?? []), [checks]);
   const scraped = useScrapedHosts(store, hosts);
   const allHosts = useMemo(() => hosts?.concat(scraped.data?.listed ?? []), [hosts, scraped.data]);
   const warnings = useBrokerWarnings();
@@ -86,7 +91,7 @@ export default function FleetPage({ query }: PageProps): VNode {
           <AddHostButton hosts={hosts ?? []} />
         </div>
       </div>
-      <Problems store={store} inventory={inventory} machines={hosts} />
+      <Problems store={store} inventory={inventory} machines={hosts} checks={checks} />
       {isSmall && allHosts && store.nowMs.peek() > 0 && <NextSteps hosts={allHosts} />}
       <FleetControls
         {...{ view, layout, labels, columns }}
@@ -114,11 +119,12 @@ export default function FleetPage({ query }: PageProps): VNode {
           entries={active.filter((entry) => groups[0]!.entries.includes(entry))}
           instances={active.map(({ host }) => host.peek().instance)}
           inventory={inventory}
+          checksByHost={checksByHost}
           nowMs={store.nowMs}
         />
       ) : (
         <FleetTable
-          {...{ groups, view, columns, inventory, selected, isNarrow }}
+          {...{ groups, view, columns, inventory, checksByHost, selected, isNarrow }}
           handle={table}
           nowMs={store.nowMs}
           onSort={(sort) => show({ sort })}
@@ -134,5 +140,15 @@ export default function FleetPage({ query }: PageProps): VNode {
 function byId(hosts: ListedMachine[]): Map<string, ListedMachine> {
   const map = new Map<string, ListedMachine>();
   for (const host of hosts) if (host.id) map.set(host.id, host);
+  return map;
+}
+
+function byInstance(checks: ListedCheck[]): Map<string, ListedCheck[]> {
+  const map = new Map<string, ListedCheck[]>();
+  for (const check of checks) {
+    const ofHost = map.get(check.instance) ?? [];
+    ofHost.push(check);
+    map.set(check.instance, ofHost);
+  }
   return map;
 }

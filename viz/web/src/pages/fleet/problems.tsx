@@ -6,7 +6,7 @@ import { alertSummary } from "../../api/alert-summary";
 import { get } from "../../api/client";
 import { now } from "../../api/clock";
 import { queryFiguresAt } from "../../api/figures";
-import type { FiringAlert, ListedMachine } from "../../api/generated";
+import type { FiringAlert, ListedCheck, ListedMachine } from "../../api/generated";
 import { useQuery } from "../../api/query";
 import type { Labels } from "../../api/types/prometheus";
 import { EXAMPLES_MAX, listProblems } from "./problem-list";
@@ -16,18 +16,16 @@ interface ProblemsProps {
   store: FleetStore;
   inventory: Inventory;
   machines: ListedMachine[] | undefined;
+  checks: ListedCheck[] | undefined;
 }
 
 const TARGETS_REFRESH_MS = 10_000;
 
-export function Problems({ store, inventory, machines }: ProblemsProps): VNode | null {
+export function Problems({ store, inventory, machines, checks }: ProblemsProps): VNode | null {
   // A failure needs no message of its own: the live stream reports a broker that is unreachable.
   const load = (signal: AbortSignal) => get("/api/strobe/v1/targets", { state: ["down"], limit: EXAMPLES_MAX }, signal);
   const { data: targets } = useQuery(load, [], { everyMs: TARGETS_REFRESH_MS });
   const { data: probes } = useQuery(loadFailedProbes, [], { everyMs: TARGETS_REFRESH_MS });
-  const { data: checks } = useQuery((signal) => get("/api/strobe/v1/checks", {}, signal), [], {
-    everyMs: TARGETS_REFRESH_MS,
-  });
 
   // The summary has only the newest alerts, and a critical one may be older than all of them.
   const summary = alertSummary.value;

@@ -4,7 +4,7 @@
 
 import type { ReadonlySignal, Signal } from "@preact/signals";
 import type { ComponentChildren, VNode } from "preact";
-import type { ListedMachine } from "../../api/generated";
+import type { ListedCheck, ListedMachine } from "../../api/generated";
 import type { LiveHost } from "../../api/types/live";
 import { COMPARED_HOSTS_MAX, hostLink } from "../../app/links";
 import { Sparkline } from "../../charts/sparkline";
@@ -18,6 +18,7 @@ import type { HostEntry } from "./store";
 interface HostRowProps {
   entry: HostEntry;
   info: ListedMachine | undefined;
+  checks: ListedCheck[] | undefined;
   faults: HostFaults | undefined;
   /** It is marked as not always on. */
   mayBeOff: boolean;
@@ -32,7 +33,8 @@ interface HostRowProps {
 /** Below this, pressure rounds to 0.0 % and its resource is not named. */
 const PRESSURE_MIN = 0.0005;
 
-export function HostRow({ entry, info, faults, mayBeOff, index, columns, selected, nowMs }: HostRowProps): VNode {
+export function HostRow(props: HostRowProps): VNode {
+  const { entry, info, checks, faults, mayBeOff, index, columns, selected, nowMs } = props;
   const host = entry.host.value;
   const trend = entry.trend.value;
 
@@ -48,7 +50,7 @@ export function HostRow({ entry, info, faults, mayBeOff, index, columns, selecte
           {host.instance}
         </a>
         {alertTag(host.instance)}
-        {checkTag(info)}
+        {checkTag(info, checks)}
       </th>
       {cell("state", hostBadge(host, mayBeOff), reason(host, faults, nowMs))}
       {columns.map((name) => labelCell(name, labelOf(name, host, info)))}

@@ -6,6 +6,7 @@
 import type { ReadonlySignal, Signal } from "@preact/signals";
 import type { Ref, VNode } from "preact";
 import { useCallback, useImperativeHandle, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import type { ListedCheck } from "../../api/generated";
 import { useVirtualList, type VirtualList } from "../../ui/virtual-list";
 import { GroupRow } from "./group";
 import { HostRow } from "./row";
@@ -27,6 +28,7 @@ interface FleetTableProps {
   /** The label columns. */
   columns: string[];
   inventory: Inventory;
+  checksByHost: ReadonlyMap<string, ListedCheck[]>;
   selected: Signal<ReadonlySet<string>>;
   isNarrow: boolean;
   nowMs: ReadonlySignal<number>;
@@ -79,6 +81,7 @@ function SizedTable(props: FleetTableProps & { rowPx: number }): VNode {
         key={id}
         entry={row}
         info={inventory.hosts?.get(id)}
+        checks={props.checksByHost.get(instance)}
         faults={faults}
         mayBeOff={inventory.notAlwaysOn.has(instance)}
         {...{ index, columns, selected, nowMs }}
