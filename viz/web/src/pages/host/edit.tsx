@@ -30,7 +30,11 @@ function EditDialog({ machine }: { machine: ListedMachine }): VNode {
   const title = `Edit ${machine.instance}`;
   const fields = (
     <>
-      <TextField label="Tags" help="Comma-separated, such as eu, team=shop" {...bind("tags")} />
+      <TextField
+        label="Tags"
+        help="Comma-separated, such as office, backup. Alerts are routed by the agent's labels, not by tags."
+        {...bind("tags")}
+      />
       <TextField label="Note" {...bind("note")} />
       <TextField label="Link" help="Such as its page in your wiki" placeholder="https://" {...bind("link")} />
       <FieldRow>
