@@ -38,6 +38,8 @@ pub(super) struct SilenceLimits {
     grace: Duration,
     /// A longer round trip than this does not extend the waits.
     rtt_max: Duration,
+    /// How many times as long false alarms may make the waits.
+    extension_max: u32,
 }
 
 /// Remembers that a broker which was left for its silence was only slow.
@@ -77,8 +79,8 @@ impl FalseAlarms {
 impl SilenceLimits {
     pub(super) fn after(self, alarms: &FalseAlarms) -> Self {
         Self {
-            doubt_after: alarms.extend(self.doubt_after),
-            grace: alarms.extend(self.grace),
+            doubt_after: alarms.extend(self.doubt_after).min(self.doubt_after * self.extension_max),
+            grace: alarms.extend(self.grace).min(self.grace * self.extension_max),
             ..self
         }
     }
@@ -89,6 +91,8 @@ impl SilenceLimits {
         grace: Duration::from_millis(300),
         // As far away as the other side of the earth.
         rtt_max: Duration::from_millis(400),
+        // Another broker has to hear of the host within 4 s, after which its owner reports it as down.
+        extension_max: 2,
     };
     /// The limits for an only broker. With the second until the next row, silence is noticed within 5 s.
     /// They are longer because each false alarm costs the broker a handshake, and a fleet causes very many.
@@ -96,6 +100,7 @@ impl SilenceLimits {
         doubt_after: Duration::from_millis(1_500),
         grace: Duration::from_millis(1_500),
         rtt_max: IDLE_TIMEOUT,
+        extension_max: 1 << DOUBLINGS_MAX,
     };
 }
 

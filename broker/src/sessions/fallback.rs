@@ -59,6 +59,11 @@ impl FallbackSessions {
             heard_at: now,
         };
         let visit = self.visits.entry(host).or_insert_with(new);
+
+        // The owner has been missing the host for a while already, so the report is due at once.
+        if visit.searching_until <= now {
+            self.reported_at = None;
+        }
         visit.searching_until = now + SEARCH_MAX;
         visit.expires_at = now + REMEMBERED;
     }

@@ -112,7 +112,11 @@ impl HostRouter {
         let host = HostId(hello.host);
         let suspect = match self.placement(host) {
             HostPlacement::Here => return HelloRoute::Accept(hello),
-            HostPlacement::At { address, .. } if address != silent_broker => {
+            HostPlacement::At { owner, address } if address != silent_broker => {
+                // An agent that has just missed a third broker may have missed its owner before that.
+                if !silent_broker.is_empty() {
+                    self.fallbacks.note_sent_back(host, owner, now);
+                }
                 return HelloRoute::Redirect(address);
             }
             // Either the owner is down and a new map will come, or the agent only lost a few datagrams. In
