@@ -95,7 +95,7 @@ pub(crate) fn add(
         if channel.replace {
             let old = receivers.iter_mut().find(|other| other.receiver["name"] == channel.name);
             let old = old.ok_or_else(|| ServiceError::not_found(NO_SUCH_CHANNEL))?;
-            let edited = channel.with_secrets_of(old.to_form())?;
+            let edited = channel.with_secrets_of(&old.to_form())?;
             *old = edited.to_stored()?;
             warnings.replace(edited.warnings());
             return Ok(());
@@ -303,7 +303,7 @@ impl NewChannel {
     }
 
     /// Fills in the secrets that an edit leaves out. They never go to another server than they were given for.
-    fn with_secrets_of(&self, old: Self) -> Result<Self, ServiceError> {
+    fn with_secrets_of(&self, old: &Self) -> Result<Self, ServiceError> {
         let mut kept = old.settings.clone();
         kept.retain(|key, _| {
             old.kind == self.kind && is_secret(key) && !self.settings.contains_key(key)
