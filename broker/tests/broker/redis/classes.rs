@@ -64,7 +64,8 @@ fn rows(broker: &Broker, instance: &str) -> usize {
 /// visible. A change of class applies at once, also to acknowledgements that wait.
 #[test]
 fn a_hung_redis_holds_one_class_and_not_the_other() {
-    let (dir, base) = (dir("classes"), wall_ms() - 60_000);
+    // Redis gets the sealed rows of every class, and those that are 30 s old may be sealed.
+    let (dir, base) = (dir("classes"), wall_ms() - 21_000);
     let server = Server::start(free_port(), &[]);
     let broker = start(&dir, &server.url());
     let (status, said) = configure(&dir, GOLD);
@@ -119,7 +120,7 @@ fn a_hung_redis_holds_one_class_and_not_the_other() {
 /// let go of it, and it may be on one disk alone.
 #[test]
 fn a_start_without_redis_names_only_what_redis_has() {
-    let (dir, base) = (dir("named"), wall_ms() - 60_000);
+    let (dir, base) = (dir("named"), wall_ms() - 11_000);
     let server = Server::start(free_port(), &[]);
     let both = ["--durability", "wal+redis"];
     let broker = start_with(&dir, &server.url(), &both);
