@@ -132,6 +132,8 @@ impl ConfigPreviewService {
             out += &format!(
                 "  {excess:.1} MiB of logs on this broker would be removed at once by the size limit\n"
             );
+            out += "  about 3 % of the limit goes besides, and much more if many lines of a service have one timestamp, \
+                    since those go together\n";
         }
         if (next.retention_ms, &next.retention_rules)
             == (present.retention_ms, &present.retention_rules)
