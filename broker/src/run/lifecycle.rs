@@ -12,7 +12,7 @@ use crate::hosts::certificates::CertificateIssuer;
 use crate::hosts::check_service::{CheckMessage, CheckService};
 use crate::hosts::run::token_claims;
 use crate::logs;
-use crate::logs::ingest::demotion::ReaderScopes;
+use crate::logs::ingest::demotion::ReaderScopeWatcher;
 use crate::metrics::ingest::Ingest;
 use crate::metrics::live_feed::LiveFeed;
 use crate::metrics::run::writer;
@@ -168,7 +168,7 @@ impl RunningBroker {
             log_store.writer,
             log_store.maintenance,
             pod_labels::start(&parts.config.settings),
-            ReaderScopes(Box::new(Arc::clone(&services.access.auth).watch_scopes())),
+            ReaderScopeWatcher(Box::new(Arc::clone(&services.access.auth).watch_scopes())),
         )?;
         let control_socket = requests::start_control_socket(&parts, &services)?;
         redis_loops.map_or(Ok(()), |loops| loops.start(&parts.threads))?;

@@ -29,7 +29,7 @@ pub(super) struct LabelDemotion {
 }
 
 /// Returns the limited scopes of all users and keys, if they have changed. They belong to a feature above this one.
-pub(crate) struct ReaderScopes(pub(crate) Box<dyn FnMut() -> Option<Vec<LabelScope>> + Send>);
+pub(crate) struct ReaderScopeWatcher(pub(crate) Box<dyn FnMut() -> Option<Vec<LabelScope>> + Send>);
 
 /// What depends on a stream's labels.
 pub(super) struct LabelDependents<'a> {

@@ -8,7 +8,7 @@ pub(crate) mod series;
 
 use super::LogServices;
 use super::compaction::CompactionRequests;
-use super::ingest::demotion::ReaderScopes;
+use super::ingest::demotion::ReaderScopeWatcher;
 use super::ingest::queue::LogIngest;
 use super::ingest::writer::{LogWriteLoop, RunLabeler};
 use super::live_settings::LiveLogSettings;
@@ -38,7 +38,7 @@ pub(crate) fn start(
     writer: LogWriter,
     maintenance: LogMaintenance,
     labeler: Option<RunLabeler>,
-    scopes: ReaderScopes,
+    scopes: ReaderScopeWatcher,
 ) -> Result<(), BrokerError> {
     analysis::start(parts, services)?;
     deletions::start(parts, services.queries.clone(), Arc::clone(&services.stream_owners))?;
@@ -83,7 +83,7 @@ fn write(
     ingest: &LogIngest,
     requests: &CompactionRequests,
     settings: &LiveLogSettings,
-    ReaderScopes(mut changed_scopes): ReaderScopes,
+    ReaderScopeWatcher(mut changed_scopes): ReaderScopeWatcher,
 ) {
     let mut unannounced_bytes = 0;
     while !ingest.is_stopped() {
