@@ -1,5 +1,7 @@
 // Time windows, and ranges such as `15m` that end now.
 
+import { parseDuration } from "../dashboards/time-range";
+
 /** Milliseconds since 1970. */
 export interface TimeWindow {
   from: number;
@@ -8,13 +10,12 @@ export interface TimeWindow {
 
 const WINDOW_MS_MIN = 5_000;
 const WINDOW_MS_MAX = 400 * 86_400_000;
-const UNIT_MS: Record<string, number> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
 /** The length of a range such as `15m`, or null if it is malformed or out of bounds. */
 export function rangeMs(range: string): number | null {
-  const match = /^(\d{1,5})([smhd])$/.exec(range);
-  if (!match) return null;
-  const ms = Number(match[1]) * UNIT_MS[match[2]!]!;
+  // A range is also written as `now-15m`, which takes one unit, and in which months and years vary in length.
+  if (!/^\d{1,5}[smhd]$/.test(range)) return null;
+  const ms = parseDuration(range)!;
   return ms >= WINDOW_MS_MIN && ms <= WINDOW_MS_MAX ? ms : null;
 }
 

@@ -3,6 +3,7 @@
 import { now } from "../../api/clock";
 import type { ListedCheck } from "../../api/generated";
 import type { Series } from "../../api/promql";
+import { parseDuration } from "../../dashboards/time-range";
 import { checkKey, DAY_MS } from "./listing";
 import { loadSeries, stepsOver, UP } from "./series";
 
@@ -23,7 +24,6 @@ const LOOKBACK_MS_MIN = 3_600_000;
 const DAY_S = DAY_MS / 1000;
 /** Checks with the same step share a request, so there are few steps. The first is the default interval. */
 const STEPS_S = [30, 60, 300, 900, 3600, 6 * 3600, DAY_S];
-const UNIT_S: Record<string, number> = { ms: 0.001, s: 1, m: 60, h: 3600, d: DAY_S, w: 7 * DAY_S, y: 365 * DAY_S };
 /** Longer cells read more samples and change less often: those of a day are reloaded every 5 minutes. */
 const RELOADS_PER_STEP_MAX = 288;
 
@@ -62,7 +62,7 @@ export async function loadRecent(
 }
 
 export function cellSeconds({ options: { interval, every, cron } }: ListedCheck): number {
-  const period = cron ? cronSeconds(cron) : parseSeconds(every ?? interval ?? "");
+  const period = cron ? cronSeconds(cron) : (parseDuration(every ?? interval ?? "") ?? 0) / 1000;
   return STEPS_S.find((step) => step >= period) ?? DAY_S;
 }
 
@@ -81,12 +81,6 @@ function cronSeconds(cron: string): number {
   const repeats = (field: string) => field.startsWith("*") || field.includes("/");
   if (!repeats(hour)) return DAY_S;
   return repeats(minute) ? stride(minute) * 60 : stride(hour) * 3600;
-}
-
-/** Parses a duration as the broker lists it, such as `1h30m`. */
-function parseSeconds(text: string): number {
-  const terms = [...text.matchAll(/(\d+)(ms|[smhdwy])/g)];
-  return terms.reduce((sum, [, count, unit]) => sum + Number(count) * UNIT_S[unit!]!, 0);
 }
 
 function byCheck(series: Series[]): Map<string, Series> {

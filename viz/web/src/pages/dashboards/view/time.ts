@@ -9,6 +9,7 @@ import { rangeMs, windowOf } from "../../../app/time-window";
 import { dashboardZone, timeZone, validZone } from "../../../app/time-zone";
 import type { TimeRange } from "../../../dashboards/frame";
 import type { Dashboard } from "../../../dashboards/model";
+import { parseDuration } from "../../../dashboards/time-range";
 
 export interface DashboardTime extends TimeTexts {
   /** An interval such as `5s`, or "off". */
@@ -23,7 +24,6 @@ export const DEFAULT_TIME: TimeTexts = { from: "now-6h", to: "now" };
 export const REFRESH_CHOICES = ["off", "1s", "5s", "10s", "30s", "1m", "5m"];
 const REFRESH_MS_MIN = 1000;
 const REFRESH_MS_MAX = 86_400_000;
-const UNIT_MS: Record<string, number> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
 export function useDashboardTime(dashboard: Dashboard, query: URLSearchParams): DashboardTime {
   useDashboardZone(query.get("timezone") ?? dashboard.timezone);
@@ -85,7 +85,6 @@ export function showRange({ fromMs, toMs }: TimeRange): void {
 
 function refreshMs(text: string): number | null {
   if (text === "auto") return 5000;
-  const match = /^(\d{1,6})(ms|[smhd])$/.exec(text);
-  const ms = match ? Number(match[1]) * UNIT_MS[match[2]!]! : 0;
+  const ms = parseDuration(text) ?? 0;
   return ms > 0 ? Math.min(REFRESH_MS_MAX, Math.max(REFRESH_MS_MIN, ms)) : null;
 }
