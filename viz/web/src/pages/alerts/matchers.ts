@@ -10,7 +10,9 @@ export const HOST_LABEL = "instance";
 
 /** A comma inside quotes, or in a repetition such as `{1,3}`, does not end a term. */
 const TERM = /(?:"(?:\\.|[^"\\])*"|\{\d+,\d*\}|[^,])+/g;
-const MATCHER = /^("?)([a-zA-Z_]\w*)\1\s*(=~|!~|!=|=)\s*(?:"((?:\\.|[^"\\])*)"|'([^']*)'|([^"=]*))$/;
+const MATCHER = /^("?)([a-zA-Z_][\w.]*)\1\s*(=~|!~|!=|=)\s*(?:"((?:\\.|[^"\\])*)"|'([^']*)'|([^"]*))$/;
+/** Without quotes, these values come from a doubled sign (`team==shop`) or a missing comma (`team=shop env=prod`). */
+const MISTYPED_VALUE = /^=|[\s;].*=/;
 /** An agent may call its host by nearly any text. One that looks like a matcher needs quotes. */
 const BARE_HOST = /^(!?)\s*("(?:\\.|[^"\\])+"|[^!"'=~<>{}][^"=~<>{}]*)$/;
 const QUOTED = /^"((?:\\.|[^"\\])*)"$/;
@@ -93,13 +95,18 @@ export function parseTerm(term: string, hasHostAlias = false): Matcher {
   const [, negation, host] = BARE_HOST.exec(term) ?? [];
   if (host) return { name: HOST_LABEL, operator: `${negation}=`, value: unquote(host) };
 
-  const [, nameQuote, name, operator, quoted, singleQuoted, plain] = MATCHER.exec(term) ?? [];
-  if (!name || !operator)
-    throw new Error(`“${term}” is not a label filter. Use a format such as web-1, site!=lab, rack=~r4.*`);
+  const matcher = parseMatcher(term);
+  if (!matcher) throw new Error(`“${term}” is not a label filter. Use a format such as web-1, site!=lab, rack=~r4.*`);
 
-  const unquoted = quoted === undefined ? undefined : unescaped(quoted);
-  const isHost = hasHostAlias && !nameQuote && HOST_ALIASES.includes(name);
-  return { name: isHost ? HOST_LABEL : name, operator, value: unquoted ?? singleQuoted ?? plain ?? "" };
+  const isHost = hasHostAlias && !term.startsWith('"') && isHostAlias(matcher);
+  return isHost ? { ...matcher, name: HOST_LABEL } : matcher;
+}
+
+/** Returns null unless the term is a name, an operator and a value. */
+export function parseMatcher(term: string): Matcher | null {
+  const [, , name, operator, quoted, singleQuoted, plain = ""] = MATCHER.exec(term) ?? [];
+  if (!name || !operator || MISTYPED_VALUE.test(plain)) return null;
+  return { name, operator, value: quoted === undefined ? (singleQuoted ?? plain) : unescaped(quoted) };
 }
 
 /** Returns a text that is not in quotes as it is. */

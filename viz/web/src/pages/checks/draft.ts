@@ -1,6 +1,7 @@
 // The fields of the form for a check, and how they map to and from the broker's text form, such as `tls:993`.
 
 import type { ListedCheck } from "../../api/generated";
+import { parseLink } from "../../ui/typed-link";
 import { parseLabels, printLabels } from "../alerts/editor/values";
 import { looksLikeSite, SITES_MAX, splitSites } from "./sites";
 
@@ -214,7 +215,8 @@ function parseTypedUrl(text: string): URL {
   if (/^((tcp|tls|dns|quic|https?):\d|icmp$)/.test(text))
     throw new Error(`${text} is not a URL. Choose another kind of check.`);
 
-  const url = parseListedUrl(/^[a-z][\w+.-]*:\//i.test(text) ? text : `https://${text}`);
+  // A slash is missing in `https:/a`.
+  const url = /^https?:(?!\/\/)/i.test(text) ? null : parseLink(text);
   if (!url) throw new Error("Enter an http:// or https:// URL, such as https://example.com/health.");
   url.hash = "";
   return url;
@@ -222,11 +224,7 @@ function parseTypedUrl(text: string): URL {
 
 /** Returns null for any other check, such as `https:443/`. */
 function parseListedUrl(check: string): URL | null {
-  try {
-    return /^https?:\/\//i.test(check) ? new URL(check) : null;
-  } catch {
-    return null;
-  }
+  return /^https?:\/\//i.test(check) ? parseLink(check) : null;
 }
 
 export function isSameCheck(a: string, b: string): boolean {

@@ -1,6 +1,7 @@
 // Turns the fields of the dialog that edits a machine into the changes that `hosts/set` takes.
 
 import type { ListedMachine } from "../../api/generated";
+import { parseLink } from "../../ui/typed-link";
 
 export type MachineFields = Record<"tags" | "note" | "link" | "group" | "address", string>;
 
@@ -25,7 +26,8 @@ export function changesOf(machine: ListedMachine, typed: MachineFields): Machine
     add_tag: newTags.filter((tag) => !oldTags.includes(tag)),
     remove_tag: oldTags.filter((tag) => !newTags.includes(tag)),
     note: changed("note"),
-    link: changed("link", withScheme(typed.link.trim())),
+    // The broker says what is wrong with a text that is no link.
+    link: changed("link", parseLink(typed.link)?.href),
     group: changed("group"),
     address: changed("address"),
   };
@@ -40,9 +42,4 @@ export function changeFlags(changes: MachineChanges): string[] {
 
 function parseTags(text: string): string[] {
   return [...new Set(text.split(",").map((tag) => tag.trim()))].filter(Boolean);
-}
-
-/** People type `wiki.example.org/db-1` and `nas:5000`. The broker refuses other schemes than http and https. */
-function withScheme(link: string): string {
-  return link === "" || /^[a-z][a-z+-]*:(?!\d)/i.test(link) ? link : `https://${link}`;
 }

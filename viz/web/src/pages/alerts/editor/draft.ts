@@ -1,6 +1,7 @@
 // A rule as the form holds it, all in texts, and the way from there to the rule as it is written, and back.
 
 import type { Labels } from "../../../api/types/prometheus";
+import { parseLink } from "../../../ui/typed-link";
 import { commaList, commaText } from "../matchers";
 import { defaultSummary } from "../rules/meaning";
 import { blankLogs, isLogKind, logKindOf, logsOf, writtenLogCondition } from "./log-draft";
@@ -97,7 +98,11 @@ export function writtenRule({ condition, parts, logs, texts }: RuleDraft): Writt
       for: hasPendingPeriod(condition.kind) ? texts.for.trim() : "",
       keep_firing_for: texts.keepFiringFor.trim(),
       labels: filled({ severity: texts.severity, ...parseLabels(texts.labels) }),
-      annotations: filled({ summary: texts.summary, description: texts.description, runbook_url: texts.runbook }),
+      annotations: filled({
+        summary: texts.summary,
+        description: texts.description,
+        runbook_url: runbookUrl(texts.runbook),
+      }),
     }),
   };
 }
@@ -219,17 +224,24 @@ function conditionOf(written: WrittenRule): ConditionDraft {
   };
 }
 
+/** Adds a missing scheme. A template, or a link to one of Strobe's own pages, stays as it is. */
+function runbookUrl(typed: string): string {
+  return /^[/#]|:\/\/|\{\{/.test(typed.trim()) ? typed : (parseLink(typed)?.href ?? typed);
+}
+
 function listText(list: unknown): string {
   return commaText([list ?? []].flat().map(String));
 }
 
-/** The same text for rules that differ only in the order of their keys, in quotes, or in the notation of `where`. */
+/** The same text for rules that differ only in the order of their keys, in quotes, or in notation. */
 function canonical(value: unknown): string {
   if (typeof value !== "object" || value === null) return JSON.stringify(String(value));
   return `{${Object.entries(value)
-    .map(
-      ([name, inner]) =>
-        `${name}:${canonical(name === "where" && typeof inner === "object" ? canonicalWhere(inner) : inner)}`,
-    )
+    .map(([name, inner]) => `${name}:${canonical(inOneNotation(name, inner))}`)
     .sort()}}`;
+}
+
+function inOneNotation(key: string, value: unknown): unknown {
+  if (key === "where" && typeof value === "object") return canonicalWhere(value);
+  return key === "runbook_url" ? runbookUrl(String(value)) : value;
 }

@@ -1,7 +1,8 @@
 // Reads the numbers and labels that are typed into forms. Durations go to the broker as they are typed.
+// tests/fixtures/typed-values.json has the cases that commands share.
 
 import type { Labels } from "../../../api/types/prometheus";
-import { quote, splitTerms, unquote } from "../matchers";
+import { parseMatcher, quote, splitTerms } from "../matchers";
 
 /** A rule or a condition with the keys of a rule file. */
 export type WrittenRule = Record<string, unknown>;
@@ -10,8 +11,8 @@ export type WrittenRule = Record<string, unknown>;
 export class IncompleteError extends Error {}
 
 const PERCENT_SIGN = /\s*%$/;
-/** Other operators are refused, since `a=~b` would silently mean the value `~b`. */
-const LABEL_PAIR = /^(\w+)\s*=(?![~=])\s*("(?:\\.|[^"\\])*"|[^"=]*)$/;
+/** `Number` alone would also read `0x50`. */
+const DECIMAL = /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i;
 
 export function needed(typed: string, what: string): string {
   if (!typed.trim()) throw new IncompleteError(`Enter ${what}.`);
@@ -23,7 +24,7 @@ export function number(typed: string): number | "" {
   if (!typed.trim()) return "";
 
   const digits = typed.trim().replace(PERCENT_SIGN, "");
-  if (!digits || !Number.isFinite(Number(digits)))
+  if (!DECIMAL.test(digits) || !Number.isFinite(Number(digits)))
     throw new Error(`“${typed}” is not a number. Use a format such as 90, 80%, 0.5 or 2e9.`);
   return Number(digits);
 }
@@ -36,16 +37,18 @@ export function fraction(typed: string): number | "" {
 
 export function parseLabels(typed: string): Labels {
   const pairs = splitTerms(typed).map((pair) => {
-    const [, name, value = ""] = LABEL_PAIR.exec(pair) ?? [];
-    if (!name) throw new Error(`“${pair}” is not a label=value pair. Use a format such as site=east, rack=r4.`);
-    return [name, unquote(value)];
+    // An empty value needs quotes, since `team=` is more likely unfinished.
+    const matcher = /^[^=]*=$/.test(pair) ? null : parseMatcher(pair);
+    if (matcher?.operator !== "=" || matcher.name.includes("."))
+      throw new Error(`“${pair}” is not a label=value pair. Use a format such as site=east, rack=r4.`);
+    return [matcher.name, matcher.value];
   });
   return Object.fromEntries(pairs);
 }
 
 export function printLabels(labels: Labels): string {
   return Object.entries(labels)
-    .map(([name, value]) => `${name}=${/^~|[,"=]/.test(value) ? quote(value) : value}`)
+    .map(([name, value]) => `${name}=${/^$|^[~']|[,"=]/.test(value) ? quote(value) : value}`)
     .join(", ");
 }
 
