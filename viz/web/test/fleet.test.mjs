@@ -184,10 +184,36 @@ test("the problems leave out a host that may be off, and name a site without its
   );
 });
 
+test("the problems tell a host's alert from its exporter's, and repeat no example", () => {
+  const alert = (fingerprint, labels) => ({ name: "HostLost", host: "db", fingerprint, labels });
+  const ofExporter = (port) => alert(port, { agent_host: "db", instance: `127.0.0.1:${port}`, job: "redis" });
+  const [{ examples }] = listProblems({
+    hosts: [],
+    checks: [],
+    failedProbes: [],
+    faults: new Map(),
+    alerts: { counts: { firing: 3 }, severity: "critical" },
+    worstAlerts: [alert("1", { instance: "db" }), ofExporter("9121"), ofExporter("9122")],
+  });
+  assert.deepEqual(
+    examples.map(({ text }) => text),
+    ["HostLost on db", "HostLost on db (redis)"],
+  );
+});
+
+test("a machine without an agent is listed with its jobs, and first if one has failed", async () => {
+  const { selectMachines } = await load("pages/fleet/machines");
+  const ping = { check: "icmp", state: "up" };
+  const backup = { check: "job:backup", state: "down" };
+  const hosts = ["a", "nas"].map((instance) => ({ instance, state: "known", checks: [ping] }));
+  const [first] = selectMachines(hosts, new Map([["nas", [ping, backup]]]), "");
+  assert.deepEqual(first.checks, [ping, backup]);
+});
+
 test("editing a machine changes only the fields that differ", () => {
   const machine = { tags: ["eu", "old"], note: "spare", link: "https://wiki.example/a", address: "10.0.0.1" };
   const flags = (typed) => edit.changeFlags(edit.changesOf(machine, { ...edit.fieldsOf(machine), ...typed }));
   assert.deepEqual(flags({}), []);
   assert.deepEqual(flags({ tags: "eu,, team=shop , eu" }), ["--tag=team=shop", "--untag=old"]);
-  assert.deepEqual(flags({ note: " ", link: "nas:5000" }), ["--note=", "--link=https://nas:5000"]);
+  assert.deepEqual(flags({ note: " ", link: "nas:5000" }), ["--note=", "--link=https://nas:5000/"]);
 });

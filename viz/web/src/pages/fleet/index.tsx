@@ -68,7 +68,10 @@ export default function FleetPage({ query }: PageProps): VNode {
   const active = useMemo(() => store.active(inventory), [groups]);
   const isSmall = active.length <= CARD_HOSTS_MAX;
   const layout = layoutOf(view, active.length);
-  const machines = useMemo(() => selectMachines(hosts ?? [], view.filter), [hosts, view.filter]);
+  const machines = useMemo(
+    () => selectMachines(hosts ?? [], checksByHost, view.filter),
+    [hosts, checksByHost, view.filter],
+  );
 
   const labels = useMemo(() => labelNames(allHosts ?? []), [allHosts]);
   const isNarrow = useIsNarrow();

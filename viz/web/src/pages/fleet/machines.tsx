@@ -2,7 +2,7 @@
 
 import type { VNode } from "preact";
 import { now } from "../../api/clock";
-import type { ListedMachine } from "../../api/generated";
+import type { ListedCheck, ListedMachine } from "../../api/generated";
 import { hostLink } from "../../app/links";
 import { Actions } from "../../ui/button";
 import { ago, counted } from "../../ui/format";
@@ -18,8 +18,16 @@ const SHOWN_MAX = 200;
 const BADGE_STATES = { up: "fresh", failing: "late", down: "lost" };
 
 /** The machines to list, in order. The filter also matches their checks, such as `tcp:22 down`. */
-export function selectMachines(hosts: ListedMachine[], filter: string): ListedMachine[] {
-  return hosts.filter((host) => isListed(host) && matches(host, filter, searchTerms(host))).sort(compareMachines);
+export function selectMachines(
+  hosts: ListedMachine[],
+  checksByHost: ReadonlyMap<string, ListedCheck[]>,
+  filter: string,
+): ListedMachine[] {
+  return hosts
+    .filter(isListed)
+    .map((machine) => withJobs(machine, checksByHost.get(machine.instance) ?? []))
+    .filter((machine) => matches(machine, filter, searchTerms(machine)))
+    .sort(compareMachines);
 }
 
 export function Machines({ machines }: { machines: ListedMachine[] }): VNode | null {
@@ -60,6 +68,15 @@ export function compareMachines(a: ListedMachine, b: ListedMachine): number {
   const rank = (machine: ListedMachine) =>
     machine.state === "retired" ? 4 : ["down", "failing", "", "up"].indexOf(worstCheck(machine));
   return rank(a) - rank(b) || compareNames(a.instance, b.instance);
+}
+
+/** The list of hosts lacks their jobs. A job that is paused or has no result yet is left out. */
+function withJobs(machine: ListedMachine, listed: ListedCheck[]): ListedMachine {
+  const jobs = listed.flatMap(({ check, state }) => {
+    const hasResult = state === "up" || state === "failing" || state === "down";
+    return check.startsWith("job:") && hasResult ? { check, state } : [];
+  });
+  return { ...machine, checks: [...(machine.checks ?? []), ...jobs] };
 }
 
 function Machine({ machine }: { machine: ListedMachine }): VNode {

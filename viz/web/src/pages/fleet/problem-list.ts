@@ -144,12 +144,20 @@ function targetProblem({ pools, targets }: ScrapeTargetList): Problem {
 }
 
 function alertProblem({ counts, severity }: AlertSummary, worst: FiringAlert[]): Problem {
-  const examples = worst.slice(0, EXAMPLES_MAX).map(({ name, host, fingerprint }) => ({
-    text: host ? `${name} on ${host}` : name,
-    href: alertsLink("", { alert: fingerprint }),
-  }));
+  const all = worst.map((alert) => ({ text: alertText(alert), href: alertsLink("", { alert: alert.fingerprint }) }));
+
+  // Alerts that differ only in labels that are not shown would read as one alert listed twice.
+  const distinct = all.filter(({ text }, index) => all.findIndex((other) => other.text === text) === index);
+  const examples = distinct.slice(0, EXAMPLES_MAX);
   const title = counted(counts.firing, "unattended alert");
   return { kind: "alerts", title, href: alertsLink(""), tone: toneOf(severity), count: counts.firing, examples };
+}
+
+/** An alert about an exporter has the host of the agent that scrapes it, so its job tells it from the host's own. */
+function alertText({ name, host, labels }: FiringAlert): string {
+  if (!host) return name;
+  const exporter = labels["agent_host"] && labels["instance"] !== host && labels["job"];
+  return exporter ? `${name} on ${host} (${exporter})` : `${name} on ${host}`;
 }
 
 /** A site is recognised without its scheme and its query. Other text stays as it is. */
