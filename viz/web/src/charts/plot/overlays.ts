@@ -62,8 +62,8 @@ export function drawMarks(
     const width = context.measureText(name).width + 8;
     const from = left + width < end ? left + 1 : left - width;
     if (from < namedTo) continue;
-    context.fillStyle = canvasColor("--card");
-    context.fillRect(from, area.top, width, 15);
+
+    // It has no background, which would hide the peak that the event has caused.
     context.fillStyle = canvasColor("--ink-soft");
     context.fillText(name, from + 4, area.top + 8);
     namedTo = from + width;
