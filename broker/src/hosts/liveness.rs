@@ -27,6 +27,8 @@ pub(crate) struct LivenessTracker {
     hosts: HashMap<HostId, WatchedHost>,
     /// Keyed by labels. Hosts with the same labels share a series, which is up if any of them is.
     series: HashMap<Labels, UpSeries>,
+    /// The hosts, of any broker, whose newest samples may still come although their `up` is 1.
+    awaited: HashMap<HostId, SampleWait>,
     tick: LivenessTick,
     /// The number of the current or last pass over all hosts.
     pass: u64,
@@ -73,12 +75,17 @@ struct WatchedHost {
     heard_ms: Option<u64>,
     /// Until then it may be on its way here.
     excused_ms: u64,
-    /// Until then, samples that it has kept may be on their way.
-    awaited_ms: u64,
     silence_ms: u64,
     state: LivenessState,
     /// The last pass that saw it.
     pass: u64,
+}
+
+#[derive(Debug)]
+struct SampleWait {
+    /// Until then, samples that the host has kept may be on their way.
+    until_ms: u64,
+    silence_ms: u64,
 }
 
 #[derive(Debug)]
@@ -110,6 +117,7 @@ impl LivenessTracker {
             self.excused_ms = self.excused_ms.max(tick.now_ms + RETURN_MS);
         }
 
+        self.awaited.retain(|_, wait| tick.now_ms < wait.until_ms);
         self.pass += 1;
         self.wake_ms = tick.now_ms + PASS_EVERY_MS;
         self.tick = tick;
@@ -124,7 +132,6 @@ impl LivenessTracker {
             last_seen_ms,
             heard_ms: None,
             excused_ms: now_ms + RETURN_MS,
-            awaited_ms: 0,
             silence_ms: 0,
             state: LivenessState::Unclear,
             pass: 0,
@@ -159,23 +166,27 @@ impl LivenessTracker {
             }
             Some(_) | None => LivenessState::Down,
         };
+        host.pass = self.pass;
+
         match host.state {
-            LivenessState::Unclear => host.awaited_ms = now_ms + CATCH_UP_MS,
-            LivenessState::Down => host.awaited_ms = 0,
+            LivenessState::Unclear => self.await_samples(hello),
+            LivenessState::Down => _ = self.awaited.remove(&HostId(hello.host)),
             LivenessState::Up => {}
         }
-        host.pass = self.pass;
     }
 
-    /// Returns the hosts of this pass whose `up` does not say whether their newest samples are missing.
+    /// Notes that a host's agent may have samples that it cannot deliver at the moment.
+    pub(crate) fn await_samples(&mut self, hello: &Hello) {
+        let until_ms = self.tick.now_ms + CATCH_UP_MS;
+        let wait = SampleWait { until_ms, silence_ms: silence_ms_max(hello) };
+        self.awaited.insert(HostId(hello.host), wait);
+    }
+
+    /// Returns the hosts whose `up` does not say whether their newest samples are missing.
     pub(crate) fn awaited_hosts(&self) -> impl Iterator<Item = AwaitedHost> {
-        let LivenessTick { now_ms, wall_ms, .. } = self.tick;
-        let awaited = self
-            .hosts
-            .iter()
-            .filter(move |(_, host)| host.pass == self.pass && now_ms < host.awaited_ms);
-        awaited.map(move |(id, host)| {
-            let silence_ms = host.silence_ms.cast_signed();
+        let wall_ms = self.tick.wall_ms;
+        self.awaited.iter().map(move |(id, wait)| {
+            let silence_ms = wait.silence_ms.cast_signed();
             AwaitedHost { host: *id, due_ms: wall_ms - silence_ms, silence_ms }
         })
     }

@@ -104,6 +104,15 @@ pub(crate) fn of_reports(
     }
 
     for (one, other) in broken_links(&answers.iter().map(|(&id, it)| (id, &it.links)).collect()) {
+        // Such a broker runs, so the advice to start or remove it would mislead.
+        for member in report.members.iter().filter(|member| [one, other].contains(&member.id)) {
+            for finding in found.iter_mut().filter(|finding| finding.why == down_advice(member)) {
+                let MemberReport { id, address, .. } = member;
+                finding.why =
+                    format!("broker {id} ({address}) runs, but the leader cannot reach it");
+            }
+        }
+
         let why = format!(
             "brokers {one} and {other} both run, but the link between them is broken: allow UDP between their \
              addresses in both directions"
@@ -329,14 +338,11 @@ fn check_members(
     vitals: &BTreeMap<u64, BrokerVitals>,
     found: &mut Vec<ClusterFinding>,
 ) {
-    for MemberReport { id, address, down, .. } in &report.members {
+    for member @ MemberReport { id, address, down, .. } in &report.members {
         // Being down is the cluster's agreed judgement. One missing answer is only this broker's
         // observation.
         if *down {
-            let why = format!(
-                "broker {id} ({address}) is unreachable: start it, or run `strobe cluster remove {id}`"
-            );
-            push_bad(found, BROKER_DOWN, &why);
+            push_bad(found, BROKER_DOWN, &down_advice(member));
         } else if !vitals.contains_key(id) {
             let why = format!("broker {id} ({address}) did not respond to this broker just now");
             push_note(found, BROKER_MUTE, why);
@@ -352,6 +358,10 @@ fn check_members(
     for member in report.members.iter().filter(|member| member.stage == MemberStage::Learner) {
         push_note(found, CATCHING_UP, format!("broker {} is still catching up", member.id));
     }
+}
+
+fn down_advice(MemberReport { id, address, .. }: &MemberReport) -> String {
+    format!("broker {id} ({address}) is unreachable: start it, or run `strobe cluster remove {id}`")
 }
 
 fn check_voters(report: &ClusterReport, found: &mut Vec<ClusterFinding>) {

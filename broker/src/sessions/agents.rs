@@ -9,6 +9,7 @@
 
 use super::clocks::WrongClocks;
 use super::connections::ConnectionTable;
+use super::fallback::{LiveHost, searching_hosts};
 use super::schema_cache::CheckedSchema;
 use super::stream::{ResumeInfo, StreamAddress, StreamRole, StreamState};
 use super::write_pipeline::{BootProgress, WritePipeline};
@@ -283,9 +284,10 @@ impl AgentSessions {
     }
 
     /// Counts hosts as heard whose agents reach another broker, but not this one.
-    pub(super) fn confirm_hosts_heard_elsewhere(&self, hosts: &[HostId], now_ms: i64) {
-        self.registry.all_seen(hosts.iter().copied(), now_ms);
-        hosts.iter().for_each(|host| self.registry.events().end(*host, DEPARTURE));
+    pub(super) fn confirm_hosts_heard_elsewhere(&self, hosts: &[LiveHost], now_ms: i64) {
+        self.registry.all_seen(hosts.iter().map(|live| live.host), now_ms);
+        self.registry.note_searching(searching_hosts(hosts));
+        hosts.iter().for_each(|live| self.registry.events().end(live.host, DEPARTURE));
     }
 
     /// Passes on the new names of hosts that were renamed. Call it before the turn's batch is taken.

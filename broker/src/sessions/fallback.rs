@@ -29,6 +29,14 @@ pub(super) struct FallbackSession {
     pub(super) owner: u64,
 }
 
+/// A host that its owner should count as heard.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct LiveHost {
+    pub(super) host: HostId,
+    /// Whether its agent is between two brokers, so that its newest rows are stored nowhere.
+    pub(super) is_searching: bool,
+}
+
 #[derive(Debug)]
 struct HostVisit {
     /// Until then its agent counts as alive without a session, since it is on its way to a broker.
@@ -132,7 +140,7 @@ impl FallbackSessions {
         &mut self,
         last_seen_ms: impl Fn(HostId) -> Option<i64>,
         now: Instant,
-    ) -> Vec<HostId> {
+    ) -> Vec<LiveHost> {
         if self.reported_at.is_some_and(|at| now < at + REPORT_EVERY) {
             return Vec::new();
         }
@@ -150,24 +158,37 @@ impl FallbackSessions {
             } else {
                 now < visit.searching_until
             };
-            alive.extend(is_alive.then_some(*host));
+            if is_alive {
+                alive.push(LiveHost { host: *host, is_searching: visit.fallback.is_none() });
+            }
         }
         alive
     }
 }
 
-/// Encodes the body of a report.
-pub(super) fn encode_report(hosts: &[HostId]) -> Vec<u8> {
-    hosts.iter().flat_map(|host| host.0.to_le_bytes()).collect()
+/// Encodes the body of a report: for each host, its id and a byte that says whether it is searching.
+pub(super) fn encode_report(hosts: &[LiveHost]) -> Vec<u8> {
+    let encode =
+        |live: &LiveHost| live.host.0.to_le_bytes().into_iter().chain([live.is_searching.into()]);
+    hosts.iter().flat_map(encode).collect()
 }
 
-pub(super) fn decode_report(body: &[u8]) -> Vec<HostId> {
-    body.as_chunks().0.iter().map(|bytes| HostId(u128::from_le_bytes(*bytes))).collect()
+pub(super) fn decode_report(body: &[u8]) -> Vec<LiveHost> {
+    let decode = |&[id @ .., flag]: &[u8; 17]| LiveHost {
+        host: HostId(u128::from_le_bytes(id)),
+        is_searching: flag != 0,
+    };
+    body.as_chunks().0.iter().map(decode).collect()
+}
+
+/// Returns the hosts whose agents are between two brokers.
+pub(super) fn searching_hosts(hosts: &[LiveHost]) -> impl Iterator<Item = HostId> {
+    hosts.iter().filter(|live| live.is_searching).map(|live| live.host)
 }
 
 /// Tells an owner which of its hosts are alive. The network loop handles it, and nothing is answered.
 pub(super) const REPORT_PATH: &str = "/peer/v1/live-hosts";
-/// 64 KiB.
+/// 68 KiB.
 pub(super) const REPORTED_HOSTS_MAX: usize = 4096;
 const REPORT_EVERY: Duration = Duration::from_millis(500);
 /// A handshake that times out, and the longest wait of an agent before its next attempt.
@@ -193,7 +214,10 @@ mod tests {
         let is_reported = |second: &u8| {
             let now = start + Duration::from_secs((*second).into());
             sessions.end_stays(|_| true, now);
-            sessions.take_report(|_| Some((*second).min(last_frame).into()), now) == [host]
+            let report = sessions.take_report(|_| Some((*second).min(last_frame).into()), now);
+            assert_eq!(decode_report(&encode_report(&report)), report);
+            assert!(report.iter().all(|live| live.is_searching == (*second >= 5)));
+            !report.is_empty()
         };
         (0..20).filter(is_reported).collect()
     }

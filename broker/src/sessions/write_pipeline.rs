@@ -47,6 +47,8 @@ pub(super) struct WritePipeline {
     /// The writer's count of checkpoints that it did not save, as last reported.
     unsaved_checkpoints: u64,
     checkpoint_at: Instant,
+    /// The time to which a host that connects brings the checkpoint forward. If a crash lost its record, nobody would miss it.
+    early_checkpoint_at: Instant,
     /// How long the writer holds frames back on purpose. It is zero unless commits are rare.
     pub(super) deferral: Duration,
     /// Until when no checkpoint is made, if commits are rare. A host that connects ends this: a crash would lose its record.
@@ -102,6 +104,7 @@ impl WritePipeline {
             changed_hosts,
             unsaved_checkpoints: 0,
             checkpoint_at: now + CHECKPOINT_EVERY,
+            early_checkpoint_at: now,
             deferral: Duration::ZERO,
             checkpoint_paused_until: None,
         }
@@ -111,6 +114,7 @@ impl WritePipeline {
     pub(super) fn push(&mut self, item: WriteItem) {
         if matches!(item, WriteItem::Host(_)) {
             self.checkpoint_paused_until = None;
+            self.checkpoint_at = self.checkpoint_at.min(self.early_checkpoint_at);
         }
         self.items.push(item);
     }
@@ -264,9 +268,9 @@ impl WritePipeline {
         }
 
         let hosts = u32::try_from(self.changed_hosts.len()).unwrap_or(u32::MAX);
-        let pause =
-            (CHECKPOINT_PAUSE_PER_HOST * hosts).clamp(CHECKPOINT_EVERY, CHECKPOINT_EVERY_MAX);
-        self.checkpoint_at = now + pause;
+        let pause = CHECKPOINT_PAUSE_PER_HOST * hosts;
+        self.checkpoint_at = now + pause.clamp(CHECKPOINT_EVERY, CHECKPOINT_EVERY_MAX);
+        self.early_checkpoint_at = now + pause.clamp(CHECKPOINT_EVERY_MIN, CHECKPOINT_EVERY_MAX);
         if self.checkpoint_paused_until.is_some_and(|until| now < until) {
             return None;
         }
@@ -373,6 +377,7 @@ pub const TURNS_MAX: usize = 1024;
 /// Frames with the writer and not on disk: 64 MiB at 1 KiB each. Beyond this, agents are not read.
 const FRAMES_IN_FLIGHT_MAX: usize = 65_536;
 const CHECKPOINT_EVERY: Duration = Duration::from_secs(10);
+const CHECKPOINT_EVERY_MIN: Duration = Duration::from_secs(1);
 /// Saving a host takes some 20 µs, so this keeps checkpoints below a hundredth of a core.
 const CHECKPOINT_PAUSE_PER_HOST: Duration = Duration::from_millis(3);
 /// The log that a checkpoint covers cannot be deleted before it.
@@ -409,6 +414,20 @@ mod tests {
             assert_eq!(pipeline.take_batch(&ingest, now, 0).unwrap().items.len(), 2);
         }
         std::fs::remove_dir_all(dir).unwrap();
+    }
+
+    #[test]
+    fn a_host_that_connects_is_saved_within_a_second() {
+        let start = monotonic();
+        let (mut pipeline, _dir) = open_pipeline("checkpoint-hello", start);
+
+        for second in 0..3 {
+            pipeline.push(WriteItem::Host(Box::default()));
+            let now = pipeline.timeout();
+            assert_eq!(now - start, Duration::from_secs(second));
+            pipeline.take_batch(&Ingest::default(), now, 0).unwrap();
+            assert!(pipeline.poll_checkpoint(&Ingest::default(), now).is_some());
+        }
     }
 
     #[test]

@@ -89,6 +89,8 @@ struct RegistryCache {
     /// Every frame looks its host up here, and a tree of ten thousand costs several cache misses more.
     hosts: HashMap<HostId, HostInfo>,
     namesakes: NamesakeTracker,
+    /// The hosts whose agents were found between two brokers since [`HostRegistry::take_searching`].
+    searching: HashSet<HostId>,
     tokens: TokenTable,
     trust: TrustTable,
     grants: Arc<GrantTable>,
@@ -195,6 +197,22 @@ impl HostRegistry {
                 memory.mark_dirty(host);
             }
         }
+    }
+
+    /// Records that the agents of these hosts are alive, but are looking for a broker.
+    pub(crate) fn note_searching(&self, hosts: impl Iterator<Item = HostId>) {
+        // The network loop calls this in every turn, nearly always without a host.
+        for host in hosts {
+            let mut memory = self.lock();
+            if memory.hosts.contains_key(&host) {
+                memory.searching.insert(host);
+            }
+        }
+    }
+
+    /// Returns the hosts that were [noted](Self::note_searching) since the last call.
+    pub(crate) fn take_searching(&self) -> HashSet<HostId> {
+        std::mem::take(&mut self.lock().searching)
     }
 
     /// Marks a host as disconnected, and returns its record.

@@ -202,6 +202,7 @@ impl LivenessLoop {
         }
 
         let grants = self.registry.grants();
+        let searching = self.registry.take_searching();
         let mut changes = Vec::new();
         self.registry.each_host(&mut |info, certificates| {
             let id = HostId(info.hello.host);
@@ -224,6 +225,11 @@ impl LivenessLoop {
             // Nobody expects a revoked or retired host to send, so it is not reported as down.
             let is_expected =
                 !certificates.is_revoked() && !self.retired.contains(info) && !has_left;
+
+            // Without a leader, nobody may be reporting on the host.
+            if is_expected && (searching.contains(&id) || self.shards == OwnShards::Unknown) {
+                self.tracker.await_samples(&info.hello);
+            }
             if is_expected && self.shards.contain(id) {
                 let HostInfo { hello, last_seen_ms, .. } = info;
                 self.tracker.observe_host(HostAccount { hello, last_seen_ms: *last_seen_ms });

@@ -5,7 +5,9 @@ use super::SessionServer;
 use crate::cluster::run::ClusterLinkParts;
 use crate::cluster::{PeerMessage, PlaneCommand, PlaneEvent, ShardMap};
 use crate::sessions::cluster_link::ClusterLink;
-use crate::sessions::fallback::{REPORT_PATH, REPORTED_HOSTS_MAX, encode_report};
+use crate::sessions::fallback::{
+    LiveHost, REPORT_PATH, REPORTED_HOSTS_MAX, encode_report, searching_hosts,
+};
 use crate::sessions::host_router::{AgentDismissal, HelloRoute, HostRouter};
 use crate::sessions::peer_questions::PeerAnswer;
 use crate::sessions::stream::{StreamAddress, StreamRole, StreamState};
@@ -202,11 +204,15 @@ impl SessionServer {
 
     /// Tells other brokers which of their hosts are alive, but do not reach them.
     fn report_live_hosts(&mut self, now: Instant) {
-        let mut by_owner: BTreeMap<u64, Vec<HostId>> = BTreeMap::new();
-        for host in self.router.fallbacks.take_report(|host| self.registry.last_seen_ms(host), now)
-        {
-            if let Some(owner) = self.router.other_owner(host) {
-                by_owner.entry(owner).or_default().push(host);
+        let report =
+            self.router.fallbacks.take_report(|host| self.registry.last_seen_ms(host), now);
+        // The last rows of such a host may be here, and not at its owner.
+        self.registry.note_searching(searching_hosts(&report));
+
+        let mut by_owner: BTreeMap<u64, Vec<LiveHost>> = BTreeMap::new();
+        for live in report {
+            if let Some(owner) = self.router.other_owner(live.host) {
+                by_owner.entry(owner).or_default().push(live);
             }
         }
 

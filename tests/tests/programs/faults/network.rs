@@ -92,6 +92,8 @@ fn a_broken_link_is_named_and_makes_no_host_down() {
     // By now the new owners would have given up on hosts that had stayed away.
     pause(8_000);
     assert_all_are_up(&cluster, leader);
+    let (_, said, _) = run("strobe", &["cluster", "doctor", "--dir", &cluster.dir(leader)]);
+    assert!(!said.contains("remove"), "{said}");
 
     cluster.heal();
     cluster.wait_until_balanced();
@@ -252,7 +254,7 @@ fn split(cluster: &Cluster, groups: &[&[usize]]) {
 }
 
 /// What one broker says does not reach the other; what the other says does.
-fn cut_one_way(cluster: &Cluster, from: usize, to: usize) {
+pub(super) fn cut_one_way(cluster: &Cluster, from: usize, to: usize) {
     cluster.relay(to).cut_way(cluster.source(from), Way::There);
     cluster.relay(from).cut_way(cluster.source(to), Way::Back);
 }
