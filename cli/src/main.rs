@@ -33,6 +33,7 @@ mod status;
 mod targets;
 mod tokens;
 mod top;
+mod typed_values;
 mod up;
 mod waiting;
 

@@ -341,18 +341,22 @@ fn parse_labels(text: &str) -> Result<BTreeMap<String, String>, String> {
     let pairs = text.split(',').filter(|pair| !pair.trim().is_empty());
     let parse = |pair: &str| match pair
         .split_once('=')
-        .map(|(name, value)| (name.trim(), value.trim()))
+        .map(|(name, value)| (name.trim(), without_quotes(value.trim())))
     {
         Some((name, _)) if is_reserved_label(name) => Err(format!("the label {name} is reserved")),
         Some((name, value)) if is_label_name(name) && !value.is_empty() && !value.contains('"') => {
             Ok((name.to_owned(), value.to_owned()))
         }
-        _ => Err("expected pairs such as team=shop,env=prod, without quotes".to_owned()),
+        _ => Err("expected pairs such as team=shop,env=prod".to_owned()),
     };
     let labels: BTreeMap<_, _> = pairs.map(parse).collect::<Result<_, _>>()?;
     (labels.len() <= LABELS_MAX)
         .then_some(labels)
         .ok_or_else(|| format!("expected at most {LABELS_MAX}"))
+}
+
+fn without_quotes(text: &str) -> &str {
+    text.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(text)
 }
 
 fn parse_url(text: &str) -> Result<Url, SpecError> {
@@ -397,6 +401,16 @@ const STATUS_RANGES_MAX: usize = 16;
 mod tests {
     use super::*;
     use proptest::prelude::*;
+
+    #[test]
+    fn labels_are_read_as_in_forms() {
+        let text = include_str!("../../../tests/fixtures/typed-values.json");
+        let all: serde_json::Value = serde_json::from_str(text).unwrap();
+        for case in all["labels"].as_array().unwrap() {
+            let labels = parse_labels(case[0].as_str().unwrap()).ok();
+            assert_eq!(serde_json::json!(labels), case[1], "{case}");
+        }
+    }
 
     fn stored(text: &str) -> String {
         text.parse::<AnyCheck>().map_or_else(|why| why.to_string(), |check| check.to_string())

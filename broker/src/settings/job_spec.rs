@@ -86,15 +86,28 @@ impl JobSpec {
 
     /// The zone is not looked up here: a broker that lacks it has to report the job, and not skip it.
     pub(super) fn set_option(&mut self, name: &str, value: &str) -> Result<(), String> {
-        let duration =
-            |days_max: u64| duration_within(value, 1000, days_max * DAY_MS).map(u64::cast_signed);
+        let duration = |text: &str, days_max: u64| {
+            duration_within(text, 1000, days_max * DAY_MS).map(u64::cast_signed)
+        };
         match name {
-            "every" => self.schedule.every_ms = Some(duration(366)?),
+            "every" => self.schedule.every_ms = Some(duration(period_as_duration(value), 366)?),
             "cron" => self.schedule.cron = Some(Vec::from_iter(value.split_whitespace()).join(" ")),
             "zone" => self.schedule.zone = Some(value.trim().to_owned()),
-            _ => self.grace_ms = Some(duration(30)?),
+            _ => self.grace_ms = Some(duration(value, 30)?),
         }
         Ok(())
+    }
+}
+
+/// Translates a period such as `daily`. A month is the longest one, so that no run is late in any.
+fn period_as_duration(text: &str) -> &str {
+    match text.trim().to_ascii_lowercase().as_str() {
+        "hourly" | "hour" => "1h",
+        "daily" | "nightly" | "day" => "1d",
+        "weekly" | "week" => "1w",
+        "monthly" | "month" | "1 month" | "1month" => "31d",
+        "yearly" | "year" => "366d",
+        _ => text,
     }
 }
 
@@ -165,6 +178,15 @@ const CLOCK_LEAD_S: i64 = 10;
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_period_may_be_a_word() {
+        for (text, days) in [("Daily", 1), ("weekly", 7), (" 1 month", 31), ("2 days", 2)] {
+            let mut job = JobSpec::named("backup").unwrap();
+            job.set_option("every", text).unwrap();
+            assert_eq!(job.schedule.every_ms, Some(days * 86_400_000), "{text}");
+        }
+    }
 
     #[test]
     fn a_job_is_due_when_cron_runs_it() {

@@ -1,10 +1,10 @@
 //! `strobe alerts add-channel`, `remove-channel` and `export`: the channels that need no `alertmanager.yml`.
 
 use crate::ask::BrokerTarget;
-use crate::client::{BrokerRequest, cell, has_operator, items, warn_of_host_label};
+use crate::client::{BrokerRequest, cell, items, warn_of_host_label};
+use crate::typed_values::parse_alternatives;
 use serde_json::json;
 use std::collections::BTreeMap;
-use strobe_rules::matcher::{LabelMatcher, MatchOperator, MatcherSet};
 use strobe_wire::{foreign, text_file};
 
 #[derive(Debug, clap::Args)]
@@ -19,7 +19,7 @@ pub(super) struct NewChannelArgs {
     /// Address and credentials, such as topic=alerts. KEY=@FILE reads the value from a file, and @@ stands for a leading @.
     #[arg(value_name = "KEY=VALUE")]
     settings: Vec<String>,
-    /// Send only alerts that match, such as severity=critical. If repeated, all must match, but several
+    /// Send only alerts that match, such as severity=critical or the name of a host. If repeated, all must match, but several
     /// values of one label mean any of them.
     #[arg(long, value_name = "MATCHER")]
     only: Vec<String>,
@@ -42,12 +42,9 @@ pub(super) fn add(args: &NewChannelArgs) -> Result<String, String> {
             read_value(value).map_err(|why| format!("cannot read the file of {key}: {why}"))?,
         );
     }
-    if let Some(word) = args.only.iter().find(|word| !has_operator(word)) {
-        return Err(format!("--only needs a label, as in severity={word} or instance={word}"));
-    }
 
     warn_of_host_label(&args.only);
-    let body = json!({ "name": args.name, "kind": args.kind, "settings": settings, "filter": filter(&args.only)? });
+    let body = json!({ "name": args.name, "kind": args.kind, "settings": settings, "filter": parse_alternatives(&args.only)? });
     let answer = BrokerRequest::to("channels/add").post_json(&args.to, &body)?;
     for warning in items(&answer["warnings"]) {
         crate::output::complain(&format!("warning: {}", cell(warning)));
@@ -65,31 +62,6 @@ pub(super) fn export(to: &BrokerTarget) -> Result<String, String> {
     Ok(foreign::lines(cell(&answer["yaml"]).trim_end()).into_owned())
 }
 
-/// Joins the `=` matchers of each label, since no alert has two values for one.
-fn filter(only: &[String]) -> Result<Vec<String>, String> {
-    let mut matchers = Vec::new();
-    for text in only {
-        matchers.extend(MatcherSet::parse(text)?.0);
-    }
-
-    let is_equality = |matcher: &LabelMatcher| matcher.operator() == MatchOperator::Equal;
-    let mut filter = Vec::new();
-    for matcher in &matchers {
-        let alike =
-            matchers.iter().filter(|other| is_equality(other) && other.name() == matcher.name());
-        let patterns: Vec<_> = alike.map(|other| regex::escape(other.value())).collect();
-        let text = match is_equality(matcher) && patterns.len() > 1 {
-            true => LabelMatcher::new(matcher.name(), MatchOperator::Regex, &patterns.join("|"))?
-                .to_string(),
-            false => matcher.to_string(),
-        };
-        if !filter.contains(&text) {
-            filter.push(text);
-        }
-    }
-    Ok(filter)
-}
-
 fn read_value(value: &str) -> std::io::Result<String> {
     match value.strip_prefix('@') {
         Some(path) if !path.starts_with('@') => {
@@ -97,19 +69,5 @@ fn read_value(value: &str) -> std::io::Result<String> {
             Ok(text.trim().to_owned())
         }
         rest => Ok(rest.unwrap_or(value).to_owned()),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_repeated_equalities_of_one_label_mean_or() {
-        let only = ["severity=critical", "team!=a", "severity=warning,env=prod", "team!=b"];
-        assert_eq!(
-            filter(&only.map(String::from)).unwrap(),
-            [r#"severity=~"critical|warning""#, r#"team!="a""#, r#"env="prod""#, r#"team!="b""#]
-        );
     }
 }

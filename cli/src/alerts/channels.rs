@@ -50,6 +50,11 @@ pub(super) fn list(args: &ListingArgs) -> Result<String, String> {
 
         let why_not_sending = answer["why_not_sending"].as_str();
         lines.extend(why_not_sending.map(|why| format!("Warning: {}", foreign::line(why))));
+        let unrouted = answer["unrouted_alerts"].as_u64().unwrap_or(0);
+        if unrouted > 0 && !rows.is_empty() {
+            lines
+                .push(format!("Warning: firing alerts that match no channel's filter: {unrouted}"));
+        }
         lines.join("\n")
     })
 }

@@ -1,10 +1,10 @@
 //! `strobe rules add`: makes the same rule file as the dashboard's form.
 
 use super::apply::{post, print_warnings};
-use super::defaults::parse_threshold;
 use super::hosts::{hosts_with, warn_of_unknown_hosts};
 use crate::ask::BrokerTarget;
 use crate::client::{cell, items, parse_answer};
+use crate::typed_values::{parse_alternatives, parse_listed_name, parse_threshold};
 use clap::ArgGroup;
 use serde_json::{Value, json};
 use strobe_rules::default_rules::default_rule_names;
@@ -32,10 +32,10 @@ pub(crate) struct NewRuleArgs {
     #[arg(long, value_name = "NAME")]
     service: Option<String>,
     /// Only on this host. May be repeated. Defaults to all, or to those on which the container or service runs now.
-    #[arg(long, value_delimiter = ',')]
+    #[arg(long, value_delimiter = ',', value_parser = parse_listed_name)]
     host: Vec<String>,
     /// Not on this host. May be repeated.
-    #[arg(long, value_name = "HOST", value_delimiter = ',')]
+    #[arg(long, value_name = "HOST", value_delimiter = ',', value_parser = parse_listed_name)]
     except: Vec<String>,
     /// Only series that match, such as site=berlin or 'mountpoint!=/boot'. May be repeated.
     #[arg(long = "where", value_name = "MATCHER", conflicts_with_all = ["container", "service"])]
@@ -96,7 +96,7 @@ fn threshold_rule(args: &NewRuleArgs, quantity: &str) -> Result<Value, String> {
     let (title, unit) = title.split_once(',').unwrap_or((title, ""));
     let summary = [title, PLACE, r#" is {{ printf "%.4g" $value }}"#, unit].concat();
 
-    let mut matchers = args.matchers.clone();
+    let mut matchers = parse_alternatives(&args.matchers)?;
     if !args.host.is_empty() {
         let names =
             Vec::from_iter(args.host.iter().map(|host| regex::escape(host).replace("\\-", "-")));

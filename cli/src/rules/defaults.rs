@@ -5,6 +5,7 @@ use super::hosts::warn_of_unknown_hosts;
 use crate::ask::BrokerTarget;
 use crate::client::{BrokerRequest, ListingArgs, cell, items};
 use crate::output::table;
+use crate::typed_values::{parse_listed_name, parse_threshold};
 use serde_json::{Value, json};
 
 #[derive(Debug, clap::Args)]
@@ -20,7 +21,7 @@ pub(crate) struct RuleSwitchArgs {
     #[command(flatten)]
     rule: DefaultRuleArgs,
     /// Only for this host. May be repeated.
-    #[arg(long, value_delimiter = ',')]
+    #[arg(long, value_delimiter = ',', value_parser = parse_listed_name)]
     host: Option<Vec<String>>,
 }
 
@@ -88,11 +89,6 @@ pub(crate) fn set_always_on(
     }
     warn_of_unknown_hosts(to, std::iter::once(host))?;
     Ok(format!("{host} may be off without an alert. While it is on, all other rules apply."))
-}
-
-pub(super) fn parse_threshold(text: &str) -> Result<f64, &'static str> {
-    let number = text.trim_end_matches(['%', ' ']).parse().ok();
-    number.filter(|number: &f64| number.is_finite()).ok_or("expected a number, such as 80")
 }
 
 fn adjust(args: &DefaultRuleArgs, mut change: Value) -> Result<String, String> {

@@ -55,6 +55,9 @@ fn a_hosts_silence_and_that_of_its_exporters_are_one_thing() {
     assert!(known["warning"].is_null(), "{known}");
     assert!(save("web-3")["warning"].as_str().unwrap().contains("no alert and no host"));
 
+    let fields = [("filter", "instance=nope"), ("duration", "1h"), ("comment", "why")];
+    assert!(admin.post("silences", &fields).json()["warning"].to_string().contains("no host"));
+
     let both = [
         ("filter", "instance=a"),
         ("filter", "instance=b"),
@@ -64,6 +67,24 @@ fn a_hosts_silence_and_that_of_its_exporters_are_one_thing() {
     assert!(
         admin.post("silences", &both).json()["warning"].to_string().contains("matches no alert")
     );
+}
+
+#[test]
+fn alerts_that_match_no_channel_are_reported() {
+    let strobe = TestStrobe::start("meant-unrouted", &[]);
+    let admin = strobe.with_key(&strobe.create_key("admin", "administrator", ""));
+    let add = |name, filter| {
+        let channel = ["alerts", "add-channel", name, "webhook", "--only", filter];
+        strobe.command(&[&channel[..], &["url=http://127.0.0.1:1/"]].concat()).unwrap();
+    };
+
+    add("shop", "team=shop");
+    admin.post_json("/api/v2/alerts", &json!([{ "labels": { "alertname": "A", "team": "pay" } }]));
+    admin.wait_for("channels", |list| list["unrouted_alerts"] == 1);
+    assert!(strobe.command(&["alerts", "channels"]).unwrap().contains("match no channel"));
+
+    add("pay", "team=pay");
+    admin.wait_for("channels", |list| list["unrouted_alerts"] == 0);
 }
 
 #[test]

@@ -34,6 +34,8 @@ pub(crate) struct ChannelList {
     /// Present while sending is off, as after a restore.
     #[serde(skip_serializing_if = "Option::is_none")]
     why_not_sending: Option<&'static str>,
+    /// How many alerts fire that the filter of no added channel accepts. It is 0 if an alertmanager.yml has channels.
+    unrouted_alerts: usize,
     can_change: bool,
     /// Always true: channels can be added beside an alertmanager.yml.
     is_editable: bool,
@@ -122,12 +124,26 @@ pub(crate) fn list(
             }
         });
 
+        // A route of an alertmanager.yml that ends without a channel is meant to.
+        let channels: Vec<ListedChannel> = channels.collect();
+        let mut unrouted_alerts = 0;
+        if channels.iter().all(|channel| channel.is_added) {
+            let has_channel =
+                |name: &&str| channels.iter().any(|channel| channel.receiver == *name);
+            let visible = call.visible(dispatcher);
+            let unrouted = visible
+                .alerts()
+                .filter(|alert| !alert.is_silenced() && !alert.receivers().iter().any(has_channel));
+            unrouted_alerts = unrouted.count();
+        }
+
         Json(ChannelList {
+            unrouted_alerts,
             has_routing: config.has_routes(),
             why_not_sending: documents.why_not_sending(),
             can_change,
             is_editable: true,
-            channels: channels.collect(),
+            channels,
         })
     })
 }

@@ -2,7 +2,7 @@
 //! so that the client's clock does not matter.
 
 use super::exporter_silences::{ExporterTwins, matchers_for_exporters, misses_exporters};
-use super::known_names::{futility_warning, resolve_words};
+use super::known_names::{futility_warning, resolve_words, unknown_host_warnings};
 use super::params::{DEFAULT_LIMIT, PageParams, parse_duration_ms, parse_matchers, required_text};
 use crate::alerting::AlertingServices;
 use crate::alerting::visibility::VisibleAlerts;
@@ -148,6 +148,7 @@ pub(crate) fn save(
         let is_name = matcher.name() == "alertname" && matcher.operator() == MatchOperator::Equal;
         !is_name || !draft.word.iter().any(|word| word == matcher.value())
     });
+    let unknown_hosts = unknown_host_warnings(call, &matchers);
     let words = resolve_words(call, &draft.word)?;
     matchers.0.extend(words.matchers);
     let futility = futility_warning(&matchers);
@@ -199,6 +200,7 @@ pub(crate) fn save(
     let warnings = words
         .warnings
         .into_iter()
+        .chain(unknown_hosts.into_iter().filter(|_| saved.silence.alerts == 0))
         .chain(futility)
         .chain(saved.warning)
         .chain(call.services.alerts.unsaved_warning());

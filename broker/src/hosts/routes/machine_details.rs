@@ -73,10 +73,32 @@ fn parse_link(text: &str) -> Result<String, ServiceError> {
         return Ok(String::new());
     }
 
+    // A colon before a digit begins a port, as in `nas:5000`.
+    let typed = text.trim();
+    let has_scheme = typed.split_once(':').is_some_and(|(scheme, rest)| {
+        scheme.chars().all(|letter| letter.is_ascii_alphanumeric() || "+.-".contains(letter))
+            && !rest.starts_with(|letter: char| letter.is_ascii_digit())
+    });
+    let is_path = typed.starts_with('/') && !typed.starts_with("//");
+    let whole = if has_scheme || is_path { typed.to_owned() } else { format!("https://{typed}") };
+
     // Other schemes, such as `javascript:`, would act in the reader's browser.
-    let url = Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
+    let url = Url::parse(&whole).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
     let link = url.map(String::from).filter(|link| link.len() <= TEXT_BYTES_MAX);
-    link.ok_or_else(|| {
-        bad_value("link", text, "a URL of up to 1 KiB that begins with http:// or https://")
-    })
+    link.ok_or_else(|| bad_value("link", text, "an HTTP or HTTPS URL of up to 1 KiB"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn links_are_read_as_in_forms() {
+        let text = include_str!("../../../../tests/fixtures/typed-values.json");
+        let all: serde_json::Value = serde_json::from_str(text).unwrap();
+        for case in all["link"].as_array().unwrap() {
+            let link = parse_link(case[0].as_str().unwrap()).ok();
+            assert_eq!(link.as_deref(), case[1].as_str(), "{case}");
+        }
+    }
 }

@@ -18,10 +18,13 @@ export function NotificationsOff(): VNode | null {
   });
 
   const reason = data?.channels.length === 0 ? "Alerts reach no channel. Add one." : data?.why_not_sending;
-  if (!isEnabled || !reason) return null;
+  const unrouted = data?.unrouted_alerts ?? 0;
+  if (!isEnabled || (!reason && unrouted === 0)) return null;
+
+  const title = reason ?? "These alerts match the filter of no channel.";
   return (
-    <a id="notifications-off" class="tag" data-tone="warn" href="#/settings" title={reason}>
-      Notifications off
+    <a id="notifications-off" class="tag" data-tone="warn" href="#/settings" title={title}>
+      {reason ? "Notifications off" : `${unrouted} not sent`}
     </a>
   );
 }
