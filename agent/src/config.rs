@@ -510,7 +510,7 @@ mod tests {
         assert!(!printed.contains("hunter2"));
     }
 
-    /// `--collector.xfs=false` used to enable the collector.
+    /// `--collector.xfs=false` disables the collector.
     #[test]
     fn the_value_of_a_collector_flag_is_not_ignored() {
         assert_eq!(config(&["--collector.xfs=false"]).unwrap().choice.disable, ["xfs"]);
@@ -519,7 +519,7 @@ mod tests {
         assert_eq!(config(&["--collector.xfs=true"]).unwrap().choice.enable, ["xfs"]);
     }
 
-    /// The message named the line of the last target, whichever was wrong.
+    /// The line is that of the wrong target, which need not be the last.
     #[cfg(feature = "inputs")]
     #[test]
     fn an_error_in_a_table_names_its_line() {

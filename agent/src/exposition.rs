@@ -252,7 +252,7 @@ mod tests {
         );
     }
 
-    /// Names with dots were written bare, and no reader could parse the page.
+    /// A name with dots that is written bare makes the whole page unparsable.
     #[cfg(feature = "inputs")]
     #[test]
     fn names_that_are_not_plain_are_quoted_or_escaped() {

@@ -198,7 +198,7 @@ mod tests {
         assert_eq!(table.lock().len(), SCHEMAS_MAX + 2);
     }
 
-    /// A family of hundreds of columns whose set changed every ten seconds would have kept 512 sets.
+    /// A bound on the number of sets alone is too loose for a family of hundreds of columns that changes every ten seconds.
     #[test]
     fn what_is_outgrown_is_bounded_by_its_columns() {
         let region =

@@ -91,8 +91,7 @@ fn a_large_log_is_replayed_in_bounded_memory_and_nothing_is_lost() {
         OpenedStore::open(config(&dir), T0).unwrap();
     let grown = peak() - before;
     assert_eq!(recovery.damage, Vec::<String>::new());
-    // The bound of the head, a file's rows, and what encoding and reading need: 12 MB. Without a
-    // bound it was 29.
+    // The bound of the head, a file's rows, and what encoding and reading need: 12 MB. Without a bound it would be 29 MB.
     assert!(grown < 16 << 20, "{grown} bytes of memory for {log} bytes of log");
     let all = TimeRange { start_ms: i64::MIN, end_ms: i64::MAX };
     let limits = ScanLimits { series_max: 1_000_000, samples_max: u64::MAX };

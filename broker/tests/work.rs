@@ -84,7 +84,7 @@ fn start_after(samples: i64) -> usize {
     bytes
 }
 
-/// 1, 2 and 4 million samples took 3, 15 and 74 s until the broker was ready.
+/// The work at a start must grow linearly with the number of samples.
 #[test]
 fn history_that_was_brought_along_is_read_in_proportion() {
     let _turn = TURN.lock();

@@ -396,7 +396,7 @@ mod tests {
         }
     }
 
-    /// All series were taken to be sampled every second. The figures are those of a real host and a real Redis.
+    /// Not all series are sampled every second. The figures are those of a real host and a real Redis.
     #[test]
     fn a_host_with_the_default_collectors_is_estimated_as_measured() {
         let tiny = "--minute-retention 1ms --hour-retention 1ms";
@@ -411,7 +411,6 @@ mod tests {
         }
     }
 
-    /// Redis was counted without rollups: 26 GiB for a fleet whose samples take 81 GB on disk.
     #[test]
     fn redis_holds_the_rollups_and_its_own_share_of_raw_samples() {
         let fleet = "--hosts 500 --series 175 --fast-share 100 --hour-retention 365d";

@@ -5,7 +5,7 @@ use hugepage_config::resident::allow_heap_per_thread;
 use std::collections::BTreeSet;
 use std::sync::Barrier;
 
-/// On two cores a broker's queries went through all 16 heaps, and left 3 MiB in each.
+/// With shared heaps, a broker's queries go through all of them in turn, and leave megabytes in each.
 #[test]
 fn threads_share_no_heap() {
     allow_heap_per_thread();

@@ -195,8 +195,8 @@ fn a_broker_that_acknowledges_nothing_is_found_out() {
     assert_eq!((outcome.tally.acked, outcome.lost), (0, outcome.tally.made));
 }
 
-/// A broker that died between an agent's hello and its welcome was waited for until the connection was idle for 15 s,
-/// and again at the next one: in a cluster whose brokers are killed one after the other, an agent was alone for 44 s.
+/// If a broker dies between an agent's hello and its welcome, the agent must not wait for the idle timeout of 15 s.
+/// Those waits add up when brokers are killed one after the other.
 #[test]
 fn a_broker_that_dies_before_its_welcome_is_left() {
     let authority = CertificateAuthority::create(now_s()).unwrap();

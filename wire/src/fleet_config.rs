@@ -746,7 +746,7 @@ scores = false
         }
     }
 
-    /// `dn = "ou=ops,dc=example"` reached the hosts as two labels.
+    /// `dn = "ou=ops,dc=example"` must reach the hosts as one label.
     #[test]
     fn items_keep_their_commas() {
         let text = "[agent.labels]\ndn = 'ou=ops,dc=example'\nsite = 'a'\n\

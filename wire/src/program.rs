@@ -191,7 +191,7 @@ static STDERR: OnceLock<StderrLogger> = OnceLock::new();
 mod tests {
     use super::*;
 
-    /// A broker that was told to end while it started a program was killed instead.
+    /// A broker that gets SIGTERM while it starts a program must stop cleanly, and not be killed.
     #[test]
     fn a_signal_waits_until_a_program_has_started() {
         let ends: SigSet = [Signal::SIGTERM, Signal::SIGINT].into_iter().collect();

@@ -686,7 +686,7 @@ mod tests {
             .unwrap()
     }
 
-    /// `dn = "ou=ops,dc=example"` was stored as the two labels `dn` and `dc`.
+    /// `dn = "ou=ops,dc=example"` is one label, not `dn` and `dc`.
     #[test]
     fn a_label_keeps_its_commas_and_equals_signs() {
         let wanted = Labels::of(&[("dn", "ou=ops,dc=example"), ("path", "C:\\"), ("q", "\"a\",b")]);
@@ -712,7 +712,7 @@ mod tests {
         }
     }
 
-    /// Every list was joined with commas, whatever its items held and whatever its setting expects.
+    /// Items may hold commas, and not every setting is comma-separated.
     #[test]
     fn a_list_is_joined_in_the_syntax_of_its_setting() {
         let settings = table_settings(
@@ -727,7 +727,7 @@ mod tests {
         assert_eq!(settings.text("a.run.*"), r#"x='/bin/sh' '-c' 'a '"'"'b'"'"''"#);
     }
 
-    /// An error in a table named the line of the table's last key, and quoted all of its entries.
+    /// The error has that item's line, not that of the table's last key, and quotes no other entry.
     #[test]
     fn an_error_names_the_item_that_is_wrong() {
         let refuse_bad =

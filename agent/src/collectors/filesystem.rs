@@ -470,7 +470,6 @@ mod tests {
         );
     }
 
-    /// There was no way to leave out a mount.
     #[cfg(feature = "inputs")]
     #[test]
     fn mounts_can_be_excluded_by_mount_point_and_by_type() {

@@ -203,7 +203,7 @@ mod tests {
     use std::fs;
     use std::os::unix::fs::symlink;
 
-    /// The second one's sensors had the names of the first one's, and were left out.
+    /// The sensors of both chips have the same names, and all must be reported.
     #[test]
     fn two_chips_of_one_device_are_told_apart() {
         let root = std::env::temp_dir().join(format!("strobe-hwmon-{}", std::process::id()));

@@ -281,7 +281,7 @@ fn a_cpu_that_is_off_line_takes_nobodys_name() {
     );
 }
 
-/// Found by fuzzing: such a line was an entry without values and with a piece of a key.
+/// Such a line must not become an entry without values and with a piece of a key.
 #[test]
 fn an_interrupt_with_too_long_a_name_is_refused() {
     let file = format!(" CPU0\n 9: 5 {}\n10: 6 short\n", "x".repeat(1100));

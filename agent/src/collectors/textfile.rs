@@ -296,7 +296,7 @@ mod tests {
         assert!(why("a 1 1395066363000").starts_with("line 1: timestamps are not supported"));
     }
 
-    /// A file with CR line ends gave no series and no error. One with a byte order mark was refused.
+    /// CR line ends and a byte order mark change nothing.
     #[test]
     fn a_file_gives_the_same_samples_however_it_is_saved() {
         let text = "# HELP a Größe\na{b=\"ü\"} 1\nc 2\n";

@@ -57,7 +57,7 @@ const DATASET_COLUMNS_MIN: u64 = 6;
 mod tests {
     use super::dataset_name;
 
-    /// `tank/my data` and `tank/my music` were one data set.
+    /// `tank/my data` and `tank/my music` are two data sets.
     #[test]
     fn a_data_set_may_have_blanks_in_its_name() {
         let name = |line| dataset_name(line);

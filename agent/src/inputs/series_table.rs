@@ -632,7 +632,7 @@ mod tests {
         }
     }
 
-    /// A table freed places only in its own readings, so a sender that had gone kept them for ever.
+    /// A sender that has gone causes no more readings, and must not keep its places for ever.
     #[test]
     fn silent_series_free_their_places_without_a_reading() {
         let (mut series_table, outbox, schemas) = series_table(2);

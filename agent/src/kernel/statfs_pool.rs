@@ -356,8 +356,7 @@ mod tests {
         out
     }
 
-    /// As `rootfs` lies below `/`, or one share over another: the second was never answered, and who waits for all
-    /// waited for its deadline.
+    /// Mounts can share a path, as `rootfs` lies below `/`. An unanswered one would hold the caller until its deadline.
     #[test]
     fn all_that_is_mounted_on_one_path_is_answered() {
         let mut pool = StatfsPool::new(call);
@@ -371,7 +370,7 @@ mod tests {
         assert_eq!(answers(&pool, 1), [good; 2]);
     }
 
-    /// Six mounts of one dead server took all four workers, and with them the root file system.
+    /// Six mounts of one dead server must not take all four workers from the root file system.
     #[test]
     fn dead_mounts_hide_nothing_and_come_back() {
         *GATE.lock().unwrap() = Some(channel());

@@ -121,7 +121,7 @@ const SECOND_US: u64 = 1_000_000;
 mod tests {
     use super::*;
 
-    /// A refused watch once left a descriptor that polled ready for ever.
+    /// A descriptor that stayed open would poll ready for ever.
     #[test]
     fn a_refused_watch_leaves_nothing_open() {
         let open = || {

@@ -258,7 +258,7 @@ const COUNTER_SERIES: usize = 800;
 mod tests {
     use super::*;
 
-    /// The totals stopped at 2^32 - 1, which 100,000 StatsD values a second reach in half a day.
+    /// 100,000 StatsD values a second reach 2^32 in half a day.
     #[test]
     fn totals_keep_growing_beyond_32_bits() {
         let mut counters = SeriesTable::new("x".to_owned(), SeriesBudget::new(1), Arc::default());

@@ -146,8 +146,7 @@ mod tests {
         steps_ns.map(tick).collect()
     }
 
-    /// A virtual machine stepped its clock by 0.5 ms ten times a second. Each step cancelled a timer on the wall
-    /// clock, and the agent took no sample for minutes.
+    /// Each step of the wall clock cancels a timer on it, and a virtual machine may step it ten times a second.
     #[test]
     fn the_timer_is_on_a_clock_that_cannot_be_set() {
         let stop = StopHandle::new().unwrap();

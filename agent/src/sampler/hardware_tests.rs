@@ -105,7 +105,7 @@ fn a_disk_that_is_pulled_from_an_idle_mirror_is_missing_until_the_kernel_fails_i
     assert_eq!(values.get("node_md_degraded{md0}"), Some(&1.0));
 }
 
-/// The count was taken only at a discovery, so it rose minutes late and stayed after the repair.
+/// The count must follow at once, and not wait minutes for the next discovery.
 #[test]
 fn a_btrfs_device_is_missing_from_when_it_is_pulled_until_it_is_replaced() {
     let files = "sys/fs/btrfs/u/metadata_uuid\tu\n\
@@ -128,7 +128,7 @@ fn a_btrfs_device_is_missing_from_when_it_is_pulled_until_it_is_replaced() {
     assert_eq!(missing(), Some(0.0));
 }
 
-/// An array without members has no second line, and the array after it was taken for its progress.
+/// An array without members has no second line, so the next array must not be taken for its progress.
 #[test]
 fn only_an_inactive_array_with_members_has_failed_to_assemble() {
     let mdstat = [
@@ -157,7 +157,6 @@ fn a_suspended_pool_has_a_state() {
     assert_eq!(values.get("node_zfs_dbuf_hash_hits{}"), Some(&7.0));
 }
 
-/// It counted as down for up to ten minutes.
 #[test]
 fn an_interface_that_joins_a_bond_is_active() {
     let files = "sys/class/net/bonding_masters\tbond0\\n\n\

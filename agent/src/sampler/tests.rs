@@ -137,7 +137,7 @@ fn many_cores_are_cut_into_sections() {
     assert_eq!(values["node_context_switches_total{}"], Some(5.0));
 }
 
-/// As there are: 114 of 200 mounts were reported, no `dm` disk behind 400 others, 640 of 1,024 cores, 84 of 100 links.
+/// Machines with 200 mounts, 400 disks, 1,024 cores or 100 links exist, and nothing of them may be left out.
 #[test]
 fn large_machines_are_told_whole() {
     let tree = Tree::new("large");
@@ -193,8 +193,7 @@ fn large_machines_are_told_whole() {
     assert_eq!(sampler.refused().collect::<Vec<_>>(), []);
 }
 
-/// Two names that differ only in bytes no label can show were two columns of one series, and
-/// the broker refused the schema.
+/// Names may differ only in bytes that no label can show. The broker refuses a schema with two columns of one series.
 #[test]
 fn columns_that_would_be_the_same_series_are_refused_and_counted() {
     let tree = Tree::new("twins");
@@ -398,7 +397,7 @@ fn what_is_disabled_is_not_read_and_what_is_enabled_is() {
     assert!(!rows(&mut sampler, 2).contains_key("loadavg"));
 }
 
-/// Its last values were answered for five minutes more.
+/// Otherwise queries would return its last values for five more minutes.
 #[test]
 fn what_is_switched_off_ends() {
     let (_tree, mut sampler) = server("off-before", CollectorChoice::default());

@@ -258,7 +258,7 @@ fn without_a_disk_frames_stay_in_memory_in_order_and_what_is_too_much_is_told() 
     assert!(world.spool.is_empty());
 }
 
-/// The disk is the host's. A spool whose broker was away filled it to the last byte, whatever else needed it.
+/// The disk is the host's, so a spool must not fill it while the broker is away.
 #[test]
 fn as_much_of_the_disk_stays_free_as_the_spool_takes() {
     let folder = Folder::new("floor");

@@ -55,8 +55,7 @@ fn a_cloned_disk_gets_an_id_of_its_own_once() {
     assert_eq!((again.host, again.cloned_from), (host, Some(original)));
 }
 
-/// An image with the machine-id in it, started on many machines: all had one id, and were told apart
-/// only while two of them were there at once.
+/// An image with the machine-id in it is started on many machines. They must be told apart even if no two run at once.
 #[test]
 fn a_copy_on_other_hardware_is_a_clone_though_its_machine_id_is_the_same() {
     let (here, there) = (fresh_dir("here"), fresh_dir("there"));

@@ -1,4 +1,4 @@
-//! With 1,100 ZFS datasets and `ulimit -n 1024`, the agent held 1,023 files, and the state of every pool disappeared.
+//! A host may have more ZFS datasets than `ulimit -n` allows open files. The state of its pools must still be reported.
 
 #![expect(clippy::unwrap_used, reason = "a broken test may panic; its helpers are no tests")]
 

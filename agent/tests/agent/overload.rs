@@ -1,4 +1,4 @@
-//! At a load of 100 on two cores, samples were missing, `process` had none, and the agent reconnected every 3 s.
+//! At a load of 100, the agent must keep sampling, report `process`, and stay connected.
 
 #![expect(clippy::unwrap_used, reason = "a broken test may panic; its helpers are no tests")]
 

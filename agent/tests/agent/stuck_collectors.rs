@@ -1,5 +1,5 @@
-//! While the kernel held the RTNL lock for 30 s, the agent waited in a read of `/sys/class/net/eth0/speed`, and
-//! took no sample of anything. A read that hangs must cost only its own collector, which says so.
+//! A read that hangs must cost only its own collector, which says so. For example, a read of
+//! `/sys/class/net/eth0/speed` waits for as long as the kernel holds the RTNL lock.
 //!
 //! These tests need root and /dev/fuse.
 

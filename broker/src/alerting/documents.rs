@@ -285,7 +285,7 @@ pub(crate) fn has_audience(state: &AgreedState) -> bool {
     table.routing().is_some() || table.added_channels().is_some() || has_alertmanagers
 }
 
-/// Keeps a state that comes from a backup from sending. Returns whether the state has taken the mark.
+/// Pauses notifications after a restore. Returns whether the state has taken the mark.
 pub(crate) fn mark_restored(state: &mut AgreedState) -> bool {
     let mut table = DocumentTable::of(state);
     table.set_restored(true);

@@ -155,7 +155,7 @@ fn the_owner_and_the_peers_have_no_route_in_common() {
     }
 }
 
-/// The owner's routes were released without a check of the method, and a link makes a browser send a GET.
+/// A link makes a browser send a GET, so the owner's routes must check the method too.
 #[test]
 fn over_http_no_link_changes_anything_and_nobody_sets_a_script() {
     let broker = TestBroker::start_with("methods", &[]);

@@ -238,7 +238,7 @@ fn described_events_are_audited_and_secrets_are_not() {
     assert!(!shown.contains(token) && !shown.contains("hunter2"), "{shown}");
 }
 
-/// Any value once switched a flag on, so `force=false` forced.
+/// `force=false` must not force.
 #[test]
 fn a_flag_that_is_denied_is_off() {
     let broker = TestBroker::start("flags");
@@ -251,7 +251,7 @@ fn a_flag_that_is_denied_is_off() {
     assert_eq!(["", "0", "false", "False", "no", "off"].map(is_on), [false; 6]);
 }
 
-/// The entry of a request that came as a form did not say what it had acted on.
+/// The entry must still say what the request acted on.
 #[test]
 fn a_form_is_audited_without_its_secrets() {
     let broker = TestBroker::start("form");

@@ -62,7 +62,7 @@ fn the_minimum_and_maximum_time_of_prometheus_mean_no_bound() {
     std::fs::remove_dir_all(dir).unwrap();
 }
 
-/// One target that sent a metric as a native histogram made every query of the others' floats fail.
+/// One target that sends a metric as a native histogram must not fail the queries of the others' floats.
 #[test]
 fn a_metric_may_have_floats_and_histograms() {
     let (engine, mut writer, dir) = open("mixed");
@@ -220,7 +220,7 @@ fn answers_have_prometheus_shapes() {
     std::fs::remove_dir_all(dir).unwrap();
 }
 
-/// From 436 hosts on, whose series are more than a query may select, Grafana had no labels to offer.
+/// Grafana needs labels also from a fleet that has more series than a query may select.
 #[test]
 fn labels_of_any_number_of_series_are_told() {
     let (engine, _writer, dir) = open("labels");
@@ -324,8 +324,7 @@ fn remote_series(labels: &[(&str, &str)], times: &[i64]) -> RemoteSeries {
     }
 }
 
-/// It was answered 204 where a sample was too old, and nothing of it was stored where a neighbour had no
-/// name.
+/// A sample that is too old must not get a 204, and a series without a name must not cost the others.
 #[test]
 fn remote_write_stores_what_can_be_and_tells_of_the_rest() {
     let (engine, _writer, dir) = open("write");
@@ -355,7 +354,6 @@ fn remote_write_stores_what_can_be_and_tells_of_the_rest() {
     std::fs::remove_dir_all(dir).unwrap();
 }
 
-/// A week was the bound, whatever the retention.
 #[test]
 fn samples_as_old_as_the_retention_are_taken() {
     let (engine, _writer, dir) = open("write-old");
@@ -497,7 +495,7 @@ fn limits_are_named() {
     std::fs::remove_dir_all(dir).unwrap();
 }
 
-/// Twenty sums one in another held 21 vectors, of which each was allowed by itself: 3 GB for 1,800 series.
+/// Twenty nested sums can hold 21 vectors, each of which is within the limit by itself.
 #[test]
 fn what_a_query_holds_is_bounded_in_all() {
     let (engine, _writer, dir) = open("memory");

@@ -159,7 +159,7 @@ fn trial(seed: u64, kind: FaultKind, factor: f64) -> [bool; 2] {
     })
 }
 
-/// The new neighbour was hidden behind its victim, or behind another series that appeared with it.
+/// A new neighbour must not be hidden behind its victim, or behind another series that appears with it.
 #[test]
 fn each_culprit_is_listed_by_name() {
     let culprit = "strobe_culprit_cpu_wait_seconds_total";
@@ -177,7 +177,7 @@ fn each_culprit_is_listed_by_name() {
     }
 }
 
-/// The victim came first, since the neighbour's six threads wait behind it.
+/// The neighbour's six threads also wait behind its victim, which makes the victim look like the culprit.
 #[test]
 fn a_neighbour_with_many_threads_comes_before_its_victim() {
     let culprit = "strobe_culprit_cpu_wait_seconds_total";

@@ -195,7 +195,7 @@ fn an_invalid_file_keeps_its_dashboard_after_a_rename_but_not_after_its_removal(
     assert_eq!(reload(), "/a");
 }
 
-/// 4 MiB of tiny objects took 400 MB to parse.
+/// Parsing 4 MiB of tiny objects takes 400 MB.
 #[test]
 fn too_many_objects_or_arrays_are_refused_before_they_are_parsed() {
     for item in [r#"{"":0},"#, "[0],"] {

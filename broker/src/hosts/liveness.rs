@@ -483,7 +483,7 @@ mod tests {
         assert_eq!(told, [("b", STALE), ("c", 1.0_f64.to_bits())]);
     }
 
-    /// A broker that was stopped for a minute took every host for dead.
+    /// A broker that is stopped for a minute hears from no host, although all are alive.
     #[test]
     fn nobody_is_dead_because_the_broker_stood_still() {
         let mut world = World::new(&[hello(1, "a", 1000)]);

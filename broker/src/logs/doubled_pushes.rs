@@ -222,7 +222,7 @@ mod tests {
         assert_eq!(absence.doubled_span(&[], 2 * KEY_MEMORY_NS), Some(80..90));
     }
 
-    /// An owner died and never returned, and 36 lines for 30 came without a warning.
+    /// If an owner never returns, only its copy can show which resent lines are stored twice and need a warning.
     #[test]
     fn the_copy_of_an_owner_that_stays_away_decides() {
         let dir = TestDir::new("doubled-copy");

@@ -403,7 +403,7 @@ mod tests {
         assert_eq!(send(totals, [10, 20], 3.0, 0), "too_old");
     }
 
-    /// A delta that was resent after its owner had died doubled the whole total.
+    /// Otherwise a delta that is resent after its owner's death would double the whole total.
     #[test]
     fn a_new_total_shares_no_time_with_that_of_the_former_owner() {
         let moved = |reach| {
@@ -427,7 +427,7 @@ mod tests {
         assert_eq!(send_after(totals, [10, 20], 3.0, seen(), &[20]), "23=0 30=1");
     }
 
-    /// A broker that had just started added one point, and the owner went on: 24, 0, 1, 25.
+    /// Another broker may add a point in between. If the owner then went on, the series would read 24, 0, 1, 25.
     #[test]
     fn a_total_does_not_go_on_after_the_samples_of_another() {
         let (totals, moved) = (&mut DeltaTotals::new(), || EarlierTotals::new(1, 0, 100));

@@ -15,7 +15,7 @@ use strobe_store::TimeRange;
 pub(super) struct EarlierTotals {
     /// It rises when shards may have moved.
     pub(super) map_changes: u64,
-    /// When it last rose, or the broker started.
+    /// The time of the last change of the shard map, or of the broker's start.
     pub(super) changed_ms: i64,
     now_ms: i64,
     pub(super) reach: LookupReach,

@@ -211,7 +211,7 @@ mod tests {
         assert_eq!(got[0].samples[0].1.to_bits(), stale.to_bits());
     }
 
-    /// A sample of 1970 let the housekeeping roll up every hour since, and nothing else.
+    /// A sample of 1970 would keep the housekeeping busy with rollups of every hour since.
     #[test]
     fn samples_far_off_are_left_out() {
         const NOW: i64 = 1_700_000_000_000;
@@ -226,7 +226,7 @@ mod tests {
         assert_eq!(all, [of(&[NOW]), of(&[NOW - TIME_BEHIND_MAX_MS])]);
     }
 
-    /// A body of 32 MiB with many short labels took 450 MB once it was decoded.
+    /// A body of 32 MiB with many short labels takes 450 MB if it is decoded whole.
     #[test]
     fn a_request_is_decoded_only_as_far_as_its_memory_goes() {
         let body = encode(&vec![series(&[("__name__", "up")]); 100]);

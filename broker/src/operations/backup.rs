@@ -675,7 +675,7 @@ const IMAGE: &str = "cluster.image";
 mod tests {
     use super::*;
 
-    /// What a killed backup had linked held its room until somebody made the next one.
+    /// The links of a killed backup would hold disk space until the next backup.
     #[test]
     fn of_a_backup_that_was_not_made_nothing_stays() {
         let top = std::env::temp_dir().join(format!("strobe-unmade-{}", std::process::id()));

@@ -461,8 +461,8 @@ mod tests {
         assert_eq!(found[0].json()["runbook"], "docs/runbooks.md#store-refuses");
     }
 
-    /// A broker that had just joined called itself "no member any more: stop it", and one that was removed
-    /// while it was away went on about a majority that it had lost.
+    /// A broker that has just joined must not report that it is no member. One that was removed while it was away must
+    /// not report a lost majority.
     #[test]
     fn who_comes_and_who_has_left_are_told_apart() {
         let mut report = ClusterReport {

@@ -398,13 +398,13 @@ mod tests {
         })
     }
 
-    /// A member that took over 2 s for a page was left out of the result, although it was only busy.
+    /// A member that takes over 2 s for a page may only be busy, and must not be left out of the result.
     #[test]
     fn a_busy_member_is_waited_for() {
         assert_eq!(ask_busy_member(5_000), [""; 0]);
     }
 
-    /// In a rolling upgrade, answers lacked a stopped member's data until its copy had been opened.
+    /// In a rolling upgrade, a stopped member's data is missing until its copy has been opened.
     #[test]
     fn a_query_waits_until_the_copy_of_a_stopped_member_answers() {
         let poll = mio::Poll::new().unwrap();

@@ -443,7 +443,7 @@ mod tests {
         std::fs::remove_dir_all(dir).unwrap();
     }
 
-    /// A checkpoint once overtook frames that were held back. After a crash they counted as stored.
+    /// After a crash, frames that a checkpoint had overtaken would count as stored.
     #[test]
     fn no_checkpoint_overtakes_frames_that_are_held_back() {
         let (mut ingest, now) = (Ingest::default(), monotonic());

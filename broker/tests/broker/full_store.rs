@@ -1,8 +1,7 @@
 //! A store that has filled its small disk makes room by itself, if what fills it is a log that is sealed.
 //!
-//! It once refused writes for ever: a log file is removed when the windows of its frames are saved, windows
-//! were only saved after a successful commit, and commits failed for lack of room. Each attempt to seal
-//! also left another empty log file behind.
+//! A log file is removed when the windows of its frames are saved. So saving them must not depend on a successful
+//! commit, which needs room. An attempt to seal must not leave an empty log file behind either.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on says where")]
 

@@ -201,7 +201,7 @@ fn a_liar_is_closed_and_told_why() {
     std::fs::remove_dir_all(dir).unwrap();
 }
 
-/// A stop that knocked at the control socket by its name waited for ever once the name was gone.
+/// A stop must not depend on the path of the control socket, which is gone too.
 #[test]
 fn a_broker_stops_though_its_directory_is_gone() {
     let dir = dir("gone");
@@ -216,8 +216,7 @@ fn a_broker_stops_though_its_directory_is_gone() {
     stopped.recv_timeout(WAIT_LIMIT).expect("it stops");
 }
 
-/// The rows of two hosts with one name were mixed into one series, for which `rate` gave 82 million forks a
-/// second.
+/// Mixing their rows into one series would make `rate` meaningless.
 #[test]
 fn two_hosts_that_call_themselves_alike_stay_two() {
     let dir = dir("alike");
@@ -258,7 +257,7 @@ fn two_hosts_that_call_themselves_alike_stay_two() {
     std::fs::remove_dir_all(dir).unwrap();
 }
 
-/// A thread of the operator's socket outlived the broker, and kept the next one from opening the registry.
+/// A thread of the operator's socket that outlived the broker would keep the next one from opening the registry.
 #[test]
 fn an_open_operator_connection_does_not_keep_the_directory_locked() {
     let dir = dir("operator");
@@ -280,7 +279,7 @@ fn an_open_operator_connection_does_not_keep_the_directory_locked() {
     std::fs::remove_dir_all(dir).unwrap();
 }
 
-/// Every row of a host whose clock was hours ahead was dropped, while the host looked healthy.
+/// The rows of a host whose clock is hours ahead must be corrected, not dropped.
 #[test]
 fn rows_of_a_host_with_a_wrong_clock_have_the_right_time() {
     for (ahead_ms, wanted) in [(10_800_000, "3 h 0 min ahead"), (-7_500_000, "2 h 5 min behind")] {

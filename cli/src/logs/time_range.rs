@@ -118,7 +118,7 @@ mod tests {
         }
     }
 
-    /// `strobe logs delete --from 20261201` deleted all lines since August 1970.
+    /// Read as Unix seconds, `strobe logs delete --from 20261201` would delete all lines since August 1970.
     #[test]
     fn a_year_or_a_date_in_digits_is_not_unix_seconds() {
         for text in ["2026", "20261201", "15", "-15"] {

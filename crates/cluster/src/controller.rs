@@ -359,7 +359,7 @@ mod tests {
         assert_eq!(shards::owned_by(&state, 1), 0);
     }
 
-    /// A broker below `free_min` kept its shards, and no alert of any remote-write target was sent.
+    /// A broker below `free_min` stores nothing, so no alert could be sent for the remote-write targets of its shards.
     #[test]
     fn a_full_leader_gives_up_its_shards_at_once_and_then_the_lead() {
         let mut state = members::first_state(1, "a:1", 1);
@@ -378,8 +378,8 @@ mod tests {
         assert_eq!(settle(&mut state, &mut conf, &peers), [""; 0]);
     }
 
-    /// A drained broker was elected just before it was let go. What it proposed was refused, since it was
-    /// no member, so it reported for ever that another was up again, and never came to hand over.
+    /// A drained broker can be elected just before it is removed. It is then no member, so whatever else it proposes is
+    /// refused, and retrying that would delay the handover for ever.
     #[test]
     fn a_leader_that_has_left_only_hands_over() {
         let mut state = members::first_state(1, "a:1", 1);

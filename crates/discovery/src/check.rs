@@ -372,7 +372,7 @@ mod tests {
         assert_eq!(left, [CheckStatus::Up, CheckStatus::Failing(1)]);
     }
 
-    /// A check that was set both for all machines and for one lost its failures whenever the list was set.
+    /// A check may be set both for all machines and for one. Setting the list again must not reset its failures.
     #[test]
     fn a_check_that_is_listed_twice_keeps_its_status() {
         let mut schedule = CheckSchedule::new(1_000, 3);

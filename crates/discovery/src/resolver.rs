@@ -261,7 +261,7 @@ mod tests {
         assert!(none.contains("no name server is configured"), "{none}");
     }
 
-    /// A failure on the retry over TCP used to end the lookup.
+    /// A failure on the retry over TCP must not end the lookup.
     #[test]
     fn a_server_that_cannot_say_by_tcp_is_passed_over() {
         for unable in [RCODE::ServerFailure, RCODE::Refused] {

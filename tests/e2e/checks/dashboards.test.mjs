@@ -1,4 +1,4 @@
-// A job raised a false alarm when only the dashboard to which it reports was down, and the leader was up.
+// A job must raise no alarm when only the dashboard to which it reports is down, and the leader is up.
 
 import assert from "node:assert/strict";
 import { after, describe, test } from "node:test";

@@ -1,5 +1,5 @@
-// What a sender gets that has only its endpoint set. gRPC failed without a hint, traces made the shutdown of
-// JavaScript's SDK fail, and descriptions were dropped.
+// What a sender gets that has only its endpoint set. gRPC must fail with a hint, traces must not fail the shutdown of
+// JavaScript's SDK, and descriptions must be kept.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";

@@ -20,7 +20,7 @@ before(async () => {
 });
 after(stopAll);
 
-// Grafana listed LogQL rules under both of its data sources.
+// Grafana has two data sources for Strobe, and must not list LogQL rules under both.
 test("Grafana finds each rule once, and other clients find all in Prometheus' list", async () => {
   const shopRules = async (prefix, headers) =>
     (await ruleNames(prefix, headers)).filter((name) => name.startsWith("Shop")).sort();
@@ -29,7 +29,7 @@ test("Grafana finds each rule once, and other clients find all in Prometheus' li
   assert.deepEqual(await shopRules(""), ["ShopIdle", "ShopPanic"]);
 });
 
-// When D-Bus died, the alert about a stopped service was resolved.
+// The collector fails when D-Bus dies, which says nothing about the service.
 test("a stopped service alerts until it runs, also while its collector fails", () => {
   const series = {
     'up{instance="a"}': "1x12",

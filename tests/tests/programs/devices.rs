@@ -70,7 +70,7 @@ fn the_flags_of_node_exporter_select_devices() {
     }
 }
 
-/// `eth0` sorts after the interfaces of containers, and was left out without a word.
+/// `eth0` sorts after the interfaces of containers, and must not be left out for them.
 #[test]
 fn a_physical_interface_has_room_among_thousands() {
     let links = (0..3300).map(|number| format!("cali{number}")).chain(["eth0".to_owned()]);

@@ -8,13 +8,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use strobe_tests::ledger::LedgerWriter;
 use strobe_tests::{free_address, pause, run, wait};
 
-/// Everything that a drained broker had stored was gone from all answers, without a word.
 #[test]
 fn another_member_has_what_a_drained_broker_stored() {
     drain_and_lose("drained", &[]);
 }
 
-/// What was not sealed yet, up to ten minutes, was on the disk of the broker that "had left" alone.
+/// That includes what is not sealed yet: up to ten minutes of samples.
 #[test]
 fn redis_has_what_a_drained_broker_stored() {
     let redis = crate::support::redis::Server::start();

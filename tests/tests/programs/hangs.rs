@@ -5,7 +5,7 @@ use nix::sys::signal::Signal;
 use std::time::Duration;
 use strobe_tests::{Folder, Process, free_address, http_get, run, wait};
 
-/// Commands waited for a minute without a word, and ended with "Resource temporarily unavailable".
+/// It must not wait silently for a minute and end with "Resource temporarily unavailable".
 #[test]
 fn a_command_says_that_the_broker_hangs() {
     let (dir, address) = (Folder::new("hangs"), free_address());
@@ -34,7 +34,7 @@ fn a_command_says_that_the_broker_hangs() {
     assert!(up.terminate(), "SIGTERM ends it well");
 }
 
-/// An agent with nowhere else to go sent to a dead broker for 15 s before it said so.
+/// An agent with nowhere else to go must say so before the idle timeout of 15 s.
 #[test]
 fn an_agent_of_a_single_broker_notices_that_it_is_silent() {
     let mut cluster = Cluster::alone("silent");

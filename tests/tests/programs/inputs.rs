@@ -252,7 +252,7 @@ fn gzipped_page(body: &str) -> Vec<u8> {
     [b"HTTP/1.1 200 OK\r\nContent-Encoding: gzip\r\n\r\n".to_vec(), body].concat()
 }
 
-/// A target behind a redirect was down, and so was one that always compresses.
+/// Some targets compress whether or not they are asked to.
 #[test]
 fn a_scrape_follows_redirects_and_inflates_gzip() {
     let (small, bomb) = (gzipped_page("moved 7\n"), gzipped_page(&"\n".repeat(100_000)));
@@ -290,8 +290,8 @@ fn a_scrape_follows_redirects_and_inflates_gzip() {
     host.wait_for("count(max_over_time(up{job=~'stays|loop|bomb'}[5m]) == 0)", 3.0);
 }
 
-/// A scrape skipped timestamps. And a broker took a sample that was over a minute old for one of a host with
-/// a wrong clock, and moved it to the present, which also happened to remote-write through an agent.
+/// A scraped or remote-written sample that is over a minute old keeps its time. The broker must not take it for one of
+/// a host with a wrong clock, and move it to the present.
 #[test]
 fn timestamps_reach_the_store() {
     // The oldest may be from before this machine booted.
@@ -325,7 +325,7 @@ fn timestamps_reach_the_store() {
     assert_eq!(host.times_ms("pushed"), [(recent - 1000) as f64, recent as f64]);
 }
 
-/// Two names were cut at their first colon and added up, and `increase` missed a counter's first increment.
+/// The two names differ only after their first colon, and `increase` must see a counter's first increment.
 #[test]
 fn statsd_counters_are_kept_apart_and_increase_from_zero() {
     let address = free_address();
@@ -341,7 +341,7 @@ fn statsd_counters_are_kept_apart_and_increase_from_zero() {
     host.wait_for("strobe_input_refused_total{input='statsd',why='conflict'}", 1.0);
 }
 
-/// `dn` was stored as two labels. The text file gave nothing, and with other line ends it was refused.
+/// `dn` is one label despite its commas, and the line ends of the text file do not matter.
 #[test]
 fn labels_and_text_files_are_stored_as_they_are_written() {
     let (files, listen) = (Folder::new("inputs-textfiles"), free_address());

@@ -52,7 +52,7 @@ impl Site {
     }
 }
 
-/// `up == 0` is the commonest rule there is, and no host had the series.
+/// `up == 0` is the commonest rule there is, so every host needs the series.
 #[test]
 fn a_host_that_dies_is_down_and_one_out_of_use_is_gone() {
     let site = Site::new("liveness");
@@ -82,7 +82,7 @@ fn a_host_that_dies_is_down_and_one_out_of_use_is_gone() {
     wait("it is no host any more", || site.instances("up") == ["b"]);
 }
 
-/// What had ended was answered for five minutes more.
+/// A series that has ended must not stay in answers for five more minutes.
 #[test]
 fn what_a_host_does_not_have_any_more_is_not_answered() {
     let site = Site::new("ends");

@@ -1,4 +1,4 @@
-//! Two hosts with the same inputs. Their series used to be mixed, without a warning.
+//! Two hosts with the same inputs. Their series must be kept apart, or the clash reported.
 
 use crate::access::client::{HttpClient, now_ms};
 use crate::logs::harness::Server;
@@ -56,7 +56,7 @@ fn local_targets_are_told_apart_and_other_clashes_are_reported() {
     }
 }
 
-/// They used to vanish five minutes after it.
+/// They must outlast the lookback of five minutes.
 #[test]
 fn the_targets_of_a_lost_agent_stay_listed() {
     let folder = Folder::new("lost-targets");

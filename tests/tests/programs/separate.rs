@@ -70,8 +70,7 @@ fn three_processes_are_one_strobe() {
     assert!(fleet.broker.terminate(), "SIGTERM ends the broker well");
 }
 
-/// A request of more than a datagram was never answered by a dashboard in a process of its own: long queries, and
-/// remote-write of more than fourteen series.
+/// Long queries and remote-write take more than a datagram. They must also work through a dashboard in a process of its own.
 #[test]
 fn long_requests_are_answered_together_and_apart() {
     let fleet = Fleet::new("long");

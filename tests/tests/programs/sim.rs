@@ -15,7 +15,7 @@ fn a_seed_is_a_run_and_a_part_of_it_too() {
     assert_eq!(run("strobe", &part).1, said, "the same again");
 }
 
-/// `make soak` ended by Ctrl-C said nothing of what it had done.
+/// Also when `make soak` is ended by Ctrl-C.
 #[test]
 fn a_soak_says_in_the_end_what_it_survived() {
     for signal in [Signal::SIGINT, Signal::SIGTERM] {

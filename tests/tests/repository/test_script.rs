@@ -43,7 +43,7 @@ fn the_programs_are_built_like_their_tests() {
     }
 }
 
-/// Seven tests were once not run because of this; `.config/nextest.toml` says why.
+/// Such a test might never be run; `.config/nextest.toml` says why.
 #[test]
 fn a_test_that_requires_several_threads_is_in_no_group() {
     let overrides = include_str!("../../../.config/nextest.toml").split("[[");

@@ -87,7 +87,7 @@ mod tests {
     use super::*;
     use strobe_wire::schema::{Column, ColumnKind, Labels};
 
-    /// An agent that scraped a target with ever new labels had each of its schemas kept for 30 minutes.
+    /// An agent that scrapes a target with ever new labels replaces its schemas much faster than they expire.
     #[test]
     fn schemas_that_are_replaced_at_every_scrape_stay_within_their_memory() {
         let labels = Labels::of(&[("id", &"x".repeat(4000))]);

@@ -405,7 +405,7 @@ fn hosts_schemas_and_sections_are_bounded() {
     assert_eq!(world.live.hosts[&HostId(0)].schemas().count(), 3);
 }
 
-/// Every schema stayed until there were 200,000, which for lists of processes are gigabytes.
+/// A bound on their number is not enough: 200,000 lists of processes take gigabytes.
 #[test]
 fn wide_schemas_without_rows_are_evicted() {
     let limits = LiveLimits { hosts_max: 4, schemas_max: 200_000, sections_max: 3 };

@@ -81,7 +81,7 @@ fn post(path: &str, header: &str, body_bytes: usize) -> String {
 const MEMBER: &str = "Authorization: good";
 const STRANGER: &str = "Authorization: bad";
 
-/// A body stopped counting once it was whole, so behind busy workers every connection could hold one: 8 GiB.
+/// Otherwise every connection could hold a body behind busy workers: 8 GiB in all.
 #[test]
 fn whole_bodies_count_against_the_memory_until_they_are_answered() {
     let mut viz = TestViz::start("bodies", false, |config| {

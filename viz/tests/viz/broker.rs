@@ -101,7 +101,7 @@ fn a_dashboard_is_not_ready_if_its_broker_stops_or_does_not_answer() {
     viz.stop();
 }
 
-/// It went on trying for ever, and nobody was told.
+/// The refusal must be reported, and not retried for ever.
 #[test]
 fn a_token_of_another_broker_is_no_secret_and_no_loop() {
     let folder = TestDir::new("foreign");
@@ -192,8 +192,7 @@ fn the_broker_stops_working_for_a_caller_that_hung_up() {
     broker.stop();
 }
 
-/// Only what fitted one datagram was ever answered: the broker read the end of a longer request twice, and took the
-/// second look for the caller's farewell.
+/// The broker may read the end of a request of several datagrams twice, and must not take that for the caller hanging up.
 #[test]
 fn a_request_of_any_length_is_answered_over_quic() {
     let folder = TestDir::new("long");
@@ -215,7 +214,7 @@ fn a_request_of_any_length_is_answered_over_quic() {
     broker.stop();
 }
 
-/// The broker allows 128 streams, and each caller that hung up kept one for ever.
+/// The broker allows 128 streams, so each must be freed when its caller hangs up.
 #[test]
 fn callers_who_hang_up_leave_room_for_others() {
     let folder = TestDir::new("left");

@@ -220,8 +220,8 @@ fn connections_over_the_limit_get_503_and_the_rest_go_on() {
     assert!(free);
 }
 
-/// tiny_http's pool of threads leaves a connection in its queue when several come at once: such a
-/// worker never answered, and each took one request of a dashboard with it for 75 s.
+/// tiny_http's pool of threads can leave a connection in its queue when several come at once. Such a
+/// worker would never answer.
 #[test]
 fn every_worker_answers_from_the_start() {
     for _ in 0..4 {

@@ -301,7 +301,7 @@ fn many_handshakes_at_once_must_prove_their_address() {
     assert_eq!(pair.server.counters().retried, 1);
 }
 
-/// After a restart all of a fleet's handshakes were done as they came, while the socket overflowed.
+/// After a restart a whole fleet dials at once. Doing all handshakes as they come would let the socket overflow.
 #[test]
 fn a_crowd_is_let_in_a_few_a_turn_and_nobody_has_to_ask_twice() {
     const CROWD: usize = 100;
@@ -321,7 +321,7 @@ fn a_crowd_is_let_in_a_few_a_turn_and_nobody_has_to_ask_twice() {
     assert!(pair.now - pair.start < Duration::from_millis(100), "a first packet was sent again");
 }
 
-/// The rows of those who were let in overflowed the socket, and hundreds of them gave up and dialled again.
+/// Otherwise the rows of those who are let in overflow the socket, and they give up and dial again.
 #[test]
 fn a_socket_that_is_behind_lets_one_client_in_a_turn() {
     let ca = authority();
@@ -337,8 +337,8 @@ fn a_socket_that_is_behind_lets_one_client_in_a_turn() {
     assert_eq!(pair.server.connections(), 3);
 }
 
-/// After a restart, hosts took the seconds in the broker's queue for their round trip. They sent slowly, and
-/// waited up to half a minute to repeat a lost packet.
+/// After a restart, hosts wait for seconds in the broker's queue. With that as their round trip they would send slowly,
+/// and wait up to half a minute to repeat a lost packet.
 #[test]
 fn the_wait_for_a_handshake_is_not_taken_for_the_round_trip() {
     let ca = authority();
@@ -426,7 +426,7 @@ fn the_second_connection_resumes_the_session() {
 
 #[test]
 fn a_restarted_broker_says_so_at_once() {
-    // Before, agents waited for the silence: 15 s without rows after each broker's restart.
+    // Waiting for the idle timeout would cost 15 s without rows after each broker's restart.
     let ca = authority();
     let server = server(&ca);
     let mut pair = Pair::new(&server, &agent(&ca));

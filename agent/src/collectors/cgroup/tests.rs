@@ -359,7 +359,7 @@ fn foreign_bytes_are_no_values() {
     }
 }
 
-/// A service that wrote 100 bytes to a logical volume on an array showed 300: once for each layer.
+/// A write to a logical volume on an array shows in each of the three layers.
 #[test]
 fn io_is_counted_once_however_many_devices_it_passes() {
     let tree = Tree::new("stack");
@@ -398,7 +398,7 @@ fn io_is_counted_once_however_many_devices_it_passes() {
     }
 }
 
-/// The parent's link count is the same afterwards, so it was not listed again.
+/// The parent's link count is the same afterwards, so it does not show the change.
 #[test]
 fn a_group_that_replaces_another_is_found_and_counted() {
     let tree = Tree::new("cgroup-replaced");

@@ -473,8 +473,8 @@ mod tests {
         assert_eq!(read(&mut out, &things), ParseOutcome::Same);
     }
 
-    /// node_exporter issue 1903: idle and iowait step back on live kernels, and `rate()` then saw
-    /// a reset worth the whole uptime.
+    /// Idle and iowait step back on live kernels (node_exporter issue 1903). `rate()` would see a reset
+    /// worth the whole uptime.
     #[test]
     fn a_core_whose_idle_steps_back_keeps_its_value_unless_it_was_away() {
         let mut out = ColumnValues::new(VanishPolicy::RemoveColumns);

@@ -59,7 +59,7 @@ pub(crate) enum AbsencePolicy {
 /// How much CPU time a collector may use before it is read less often. The sampler's governor has the figures.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum CpuBudget {
-    /// As much for each reading as a tick can spare.
+    /// The CPU budget of one reading.
     PerReading,
     /// A share of a core.
     Share,

@@ -313,7 +313,7 @@ mod tests {
         }
     }
 
-    /// Output with CR line ends was one comment, and a byte order mark failed the run.
+    /// CR line ends and a byte order mark are accepted.
     #[test]
     fn output_may_be_saved_in_any_way_and_have_quoted_names() {
         for output in [
@@ -326,7 +326,7 @@ mod tests {
         }
     }
 
-    /// Series that had ended kept their places, and at the limit `strobe_exec_up` itself was refused.
+    /// Series that have ended must free their places, and the limit must never refuse `strobe_exec_up` itself.
     #[test]
     fn at_the_limit_known_series_continue_and_ended_ones_make_room() {
         let config = crate::inputs::exec::config::parse_command("n", "/x").unwrap();

@@ -332,7 +332,7 @@ mod tests {
     use crate::inputs::exec::config::parse_command;
     use crate::inputs::test_support::with_context;
 
-    /// Output that passed the limit only in the read after the exit was cut off and taken as a success.
+    /// The output may pass the limit only in the read after the exit.
     #[test]
     fn too_much_output_just_before_the_exit_is_a_failure() {
         with_context(|context| {

@@ -265,7 +265,7 @@ mod tests {
         assert!(told.contains("1 over the series limit"), "{told}");
     }
 
-    /// It was answered 204, and what found no room was gone.
+    /// A 204 would tell the sender that the samples without room are stored.
     #[test]
     fn where_there_is_no_room_the_sender_comes_again() {
         let (outbox, schemas) = (RowOutbox::default(), Arc::new(SchemaTableState::new()));
@@ -318,7 +318,6 @@ mod tests {
         assert!(written.ingest_body(NOW, &encode_body(&[]), &outbox).is_ok());
     }
 
-    /// Series that their sender had marked as stale kept their places, and their successors were refused.
     #[test]
     fn a_stale_marker_makes_room_for_a_new_series() {
         let (outbox, schemas) = (RowOutbox::default(), Arc::new(SchemaTableState::new()));

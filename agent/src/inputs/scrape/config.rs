@@ -178,7 +178,7 @@ fn parse_switch(text: &str) -> Result<bool, String> {
 mod tests {
     use super::*;
 
-    /// Any word but `true` used to mean false.
+    /// Any other word is an error, and does not mean false.
     #[test]
     fn honor_labels_is_true_or_false() {
         assert!(parse_target("n", "http://h honor_labels=true").unwrap().honor_labels);

@@ -375,7 +375,7 @@ mod tests {
     use crate::inputs::test_support::with_context;
     use std::net::SocketAddr;
 
-    /// An address without a route used to fail the scrape, although the name had another.
+    /// An address without a route must not fail the scrape if the name has another.
     #[test]
     fn an_address_that_fails_at_once_is_passed_over() {
         let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();

@@ -329,7 +329,7 @@ mod tests {
         }
     }
 
-    /// One such line had the whole target down, or its agent refused by every broker.
+    /// Such a line must neither take the target down nor make brokers refuse the agent.
     #[test]
     fn an_odd_line_costs_itself_at_most() {
         let end = ",instance=h:1,job=j,site=b}";
@@ -436,8 +436,7 @@ mod tests {
         samples
     }
 
-    /// A target with 6,000 series renamed its pods, and was down for two scrapes: the series that had ended
-    /// counted against `samples`, and against the limit of all inputs.
+    /// Series that have ended count neither against `samples` nor against the limit of all inputs.
     #[test]
     fn a_target_that_renames_all_its_series_stays_up() {
         for (budget, timestamp) in [(20_000, ""), (6_000, ""), (6_000, "1700000000000")] {
@@ -451,7 +450,7 @@ mod tests {
         }
     }
 
-    /// The refused series used up the budget, so there was no room for `up`, nor for any other input.
+    /// Refused series must not use up the budget, which `up` and the other inputs need.
     #[test]
     fn a_target_over_the_limit_is_down_and_keeps_no_places() {
         let budget = SeriesBudget::new(2);
@@ -461,7 +460,7 @@ mod tests {
         assert_eq!(budget.left(), 2);
     }
 
-    /// Timestamps were skipped, so an old sample passed for a new one at every scrape.
+    /// Without its timestamp, an old sample would pass for a new one at every scrape.
     #[test]
     fn a_sample_with_a_timestamp_is_stored_once_at_that_time_and_never_goes_stale() {
         let mut target = target_with("", 10);

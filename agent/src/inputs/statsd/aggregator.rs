@@ -353,8 +353,8 @@ mod tests {
         assert_eq!(drain_samples(&outbox).len(), 2);
     }
 
-    /// `jobs.Mail::Send` and `jobs.Mail::Bounce` were both cut to `jobs.Mail`. Tags that were dropped or cut
-    /// merged series in the same way.
+    /// Cutting `jobs.Mail::Send` and `jobs.Mail::Bounce` to `jobs.Mail` would merge their series. So
+    /// would dropping or cutting tags.
     #[test]
     fn different_names_and_tags_give_different_series() {
         let many = (0..40).map(|number| format!("t{number}:x,")).collect::<String>();
@@ -405,7 +405,7 @@ mod tests {
         }
     }
 
-    /// Names that differ only in characters that become `_` were added up, or overwrote each other.
+    /// Names that differ only in characters that become `_` must neither be added up nor overwrite each other.
     #[test]
     fn a_series_belongs_to_the_first_spelling() {
         for (first, second) in [
@@ -427,8 +427,8 @@ mod tests {
         assert_eq!(read("a:1|c|#x:1,y:2\na:1|c|#y:2,x:1,x:1,z:").0, ["a{x=1,y=2}=2"]);
     }
 
-    /// A metric ended after 5 minutes and began again, so three increments 330 s apart read 1, 1, 1, an
-    /// increase of 0, and a gauge forgot its level.
+    /// Counters and gauges keep their values through more than 5 minutes of silence. Otherwise increments 330 s apart
+    /// would read 1, 1, 1: an increase of 0.
     #[test]
     fn rare_values_add_up() {
         for apart_s in [330, 86_400] {
@@ -445,7 +445,7 @@ mod tests {
         }
     }
 
-    /// The first sample of a counter was 1, so `increase` never saw the first increment.
+    /// If the first sample of a counter were 1, `increase` would miss the first increment.
     #[test]
     fn a_new_sum_starts_from_zero() {
         let (mut statsd, outbox) = statsd(100);
@@ -491,7 +491,7 @@ mod tests {
         assert_eq!(drain_samples(&outbox)["a{}"], "7");
     }
 
-    /// A set stopped counting at 4,096 members, and said nothing.
+    /// A set goes on counting beyond 4,096 members.
     #[test]
     fn a_large_set_is_estimated() {
         let size = |members: u32| {

@@ -34,7 +34,7 @@ fn the_flag_can_be_repeated_and_have_several_values() {
     assert!(LogsConfig::of(&agent("", &[]).unwrap()).unwrap().is_empty());
 }
 
-/// The agent kept only the last of each, so files that were meant to be excluded were collected.
+/// Every value counts, not only the last.
 #[test]
 fn excludes_and_syslog_addresses_can_be_repeated_too() {
     let args = "--logs /* --logs-exclude /a --syslog udp://:1 --logs-exclude=/b --syslog tcp://:2";

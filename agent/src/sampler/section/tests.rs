@@ -90,7 +90,7 @@ impl Host {
     }
 }
 
-/// Parts were cut by position, so that one replaced interface renamed all that came after it.
+/// If parts were cut by position, one replaced interface would rename all that come after it.
 #[test]
 fn a_replaced_interface_costs_little() {
     let (mut host, mut devices) = (Host::new(true), (0..300).collect::<Vec<_>>());

@@ -61,7 +61,7 @@ fn world(folder: &Folder, disk_bytes_max: u64) -> World {
     World::new(&SpoolConfig { disk_bytes_max, ..folder.config() })
 }
 
-/// Rows were stored whole, and a file was full once it had its schemas.
+/// Rows are stored as deltas, and a file must have room for them beside its schemas.
 #[test]
 fn it_holds_five_times_its_size_and_resumes_in_the_middle_of_a_file() {
     let folder = Folder::new("dense");

@@ -132,7 +132,7 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    /// Google may leave `https://` out of `iss`, and such a token was refused.
+    /// Google may leave `https://` out of `iss`.
     #[test]
     fn only_google_may_name_itself_without_a_scheme() {
         for (named, issuer, is_accepted) in [

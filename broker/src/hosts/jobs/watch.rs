@@ -138,6 +138,6 @@ pub(crate) const UNWATCHED: &str = "Strobe cannot store its reports";
 const LAST_RUN: &str = "strobe_check_last_run_timestamp_seconds";
 /// An outage counts from the last of these records, and so from up to this long before it began.
 const LISTEN_EVERY_MS: u64 = 60_000;
-/// A report waits through a shorter pause.
+/// Shorter pauses are not outages.
 const STALL_MS: i64 = 10_000;
 const FAILING_MS_MAX: i64 = 600_000;

@@ -149,7 +149,6 @@ pub(super) fn port_of(uri: &Uri) -> u16 {
 mod tests {
     use super::*;
 
-    /// Any of the variables used to serve both schemes, and `NO_PROXY` knew no ports.
     #[test]
     fn each_scheme_has_its_own_variable() {
         for (variables, target, wanted) in [

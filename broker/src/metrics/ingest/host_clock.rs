@@ -132,7 +132,7 @@ mod tests {
         );
     }
 
-    /// It started before its clock was set, and all hosts seemed to be an hour ahead.
+    /// A broker may start before its clock is set, and all hosts then seem to be an hour ahead.
     #[test]
     fn a_broker_whose_clock_is_set_right_believes_its_hosts() {
         let (wrong_s, own) = (HELLO_S - HOUR_S, boot_at(HELLO_S - HOUR_S));

@@ -151,7 +151,7 @@ fn a_row_whose_time_is_far_off_becomes_a_loss_in_its_place() {
     assert_eq!(losses(&mut ingest), [(2, "time".to_owned(), 2, 2), (4, "time".into(), 4, 4)]);
 }
 
-/// After the broker's clock was set back by an hour, every row of a connected host was lost as too far ahead.
+/// When the broker's clock is set back by an hour, the rows of connected hosts must not be dropped as too far ahead.
 #[test]
 fn rows_follow_a_step_of_the_brokers_clock() {
     let mut ingest = opened();
@@ -365,8 +365,8 @@ fn many_lives_in_a_spool_do_not_push_out_the_live_one() {
     assert_eq!(ingest.frame(ONE, &of(100, 1), NOW).unwrap(), FrameVerdict::Duplicate);
 }
 
-/// A broker died between the live frames and those before them, which waited in the agent's spool: its
-/// log began with 40, and it said that it had everything before.
+/// A broker dies after the live frames and before the earlier ones, which wait in the agent's spool. Its log begins
+/// with 40, so it must not claim 1 to 39.
 #[test]
 fn a_log_that_begins_late_does_not_stand_for_what_is_before_it() {
     let mut ingest = Ingest::default();
@@ -382,8 +382,8 @@ fn a_log_that_begins_late_does_not_stand_for_what_is_before_it() {
     assert_eq!(ingest.through(HostId(7), BootId(1)), 60);
 }
 
-/// 63 to 91 went live to another broker while 31 to 62 waited in the spool; then 92 to 123 had to wait
-/// as well, and 100 broke there. (Seed 438 of the simulation.)
+/// 63 to 91 go live to another broker while 31 to 62 wait in the spool. Then 92 to 123 wait as well, and
+/// 100 is damaged there.
 #[test]
 fn what_another_broker_has_between_two_parts_of_a_spool_is_no_loss() {
     let mut ingest = opened();

@@ -145,7 +145,7 @@ mod tests {
         Arc::new(Schema { section: number.to_string(), columns: Vec::new() })
     }
 
-    /// The list once dropped the smallest id, and new dashboards missed sections that were in use.
+    /// The smallest id may belong to a section that is in use, which new dashboards need.
     #[test]
     fn schemas_in_use_outlast_any_number_of_others() {
         let mut list = SchemaList::default();
@@ -163,7 +163,7 @@ mod tests {
         assert!(in_use.iter().all(|schema| !list.insert(schema)));
     }
 
-    /// The list was bounded only by its length, so 16,384 dead lists of processes stayed, however wide.
+    /// A bound on the length alone would keep 16,384 dead lists of processes, however wide.
     #[test]
     fn wide_schemas_without_rows_go_long_before_the_list_is_full() {
         let kind = ColumnKind::Float;
@@ -184,7 +184,7 @@ mod tests {
         assert!(!list.insert(&in_use));
     }
 
-    /// An agent that scraped a target with ever new labels had each of its schemas kept for 15 minutes.
+    /// An agent that scrapes a target with ever new labels replaces its schemas much faster than they expire.
     #[test]
     fn schemas_that_are_replaced_at_every_scrape_stay_within_their_memory() {
         let labels = Labels::of(&[("id", &"x".repeat(4000))]);

@@ -25,7 +25,6 @@ fn items(answer: &Value) -> &[Value] {
     answer["data"].as_array().or_else(|| answer["data"]["result"].as_array()).unwrap()
 }
 
-/// `limit` was ignored, so a client that asked for a few series got all of them.
 #[test]
 fn limit_keeps_the_first_results_and_warns_only_if_some_are_left_out() {
     let dir = std::env::temp_dir().join(format!("strobe-api-limit-{}", std::process::id()));

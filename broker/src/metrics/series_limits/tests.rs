@@ -1,4 +1,4 @@
-//! A sender put a new `request_id` on each sample. Every request got 204 until the broker ran out of memory.
+//! A sender that puts a new `request_id` on each sample must be refused before the broker runs out of memory.
 
 use super::{SeriesLimit, SeriesLimiter, SeriesLimits, SeriesSender};
 use crate::run::config::KEYS;

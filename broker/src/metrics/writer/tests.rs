@@ -43,8 +43,7 @@ fn batch(turn: u64) -> WriteBatch {
     WriteBatch { turn, failures: 0, items: vec![WriteItem::Schema(Arc::new(schema)), frame] }
 }
 
-/// Housekeeping once stored a batch that was then refused for want of space: it came again,
-/// and stood in the log twice.
+/// A batch that is stored and then refused for lack of space would be resent, and be in the log twice.
 #[test]
 fn what_housekeeping_stores_is_not_refused_afterwards() {
     let dir = place("tick");
@@ -106,7 +105,7 @@ fn a_turn_without_a_row_is_told_when_redis_has_it() {
     drop(write_loop);
 }
 
-/// Ten thousand hosts at once held up every acknowledgement behind them.
+/// Saving ten thousand hosts at once would hold up every acknowledgement behind them.
 #[test]
 fn hosts_are_kept_a_slice_between_two_commits_and_the_rest_at_the_end() {
     let dir = place("slices");

@@ -112,7 +112,7 @@ fn brokers_of_a_cluster_share_a_redis() {
     b.stop();
 }
 
-/// A frame that crossed the redirect was stored by the old owner, and sent again to the new one.
+/// The agent sends it again to the new owner, so the old one must not store it.
 #[test]
 fn a_frame_that_crosses_the_redirect_is_not_stored() {
     let dirs = ["a", "b", "c"].map(|name| dir(&format!("redirect-{name}")));

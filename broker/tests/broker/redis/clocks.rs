@@ -20,8 +20,7 @@ fn log_key() -> String {
     format!("monitor:log:{{s{:03}}}", Shard::of(HostId(7)).0)
 }
 
-/// Redis' clock was half an hour behind, and with every write the broker had it drop what it had just
-/// acknowledged. What is old by Redis' own clock goes.
+/// Redis' clock is half an hour behind. Going by the broker's clock would drop what has just been acknowledged.
 #[test]
 fn redis_drops_what_is_old_by_its_own_clock() {
     for ahead_ms in [40 * MINUTE_MS, 0, -40 * MINUTE_MS] {
@@ -45,8 +44,7 @@ fn redis_drops_what_is_old_by_its_own_clock() {
     }
 }
 
-/// The log of a dead broker is taken in by one whose clock is an hour behind that: it looked as if somebody
-/// still wrote to it.
+/// The log of a dead broker is recovered by one whose clock is an hour behind. By that clock, the log seems still in use.
 #[test]
 fn a_log_is_lost_by_redis_clock() {
     let (lost, found, base) = (dir("clocks-lost"), dir("clocks-found"), wall_ms());

@@ -6,7 +6,7 @@ use crate::redis::support::{
 use strobe_broker::Broker;
 use strobe_store::redis::ConfirmedPosition;
 
-/// Without `EVAL` a broker started, said "unknown command", and never wrote anything.
+/// Without `EVAL` a broker can write nothing.
 #[test]
 fn a_broker_does_not_start_without_an_indispensable_command() {
     let denied = |command| ["--user", "default", "on", "nopass", "~*", "+@all", command].to_vec();
@@ -27,7 +27,7 @@ fn a_broker_does_not_start_without_an_indispensable_command() {
     }
 }
 
-/// Without `TIME`, rows of class `wal+redis` were never acknowledged, and an empty broker did not start.
+/// Without `TIME`, rows of class `wal+redis` must still be acknowledged, and an empty broker must start.
 #[test]
 fn optional_commands_may_be_disabled() {
     for disabled in [&["TIME"][..], &["TIME", "INFO", "ROLE", "CLUSTER"]] {

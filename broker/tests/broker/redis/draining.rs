@@ -5,8 +5,7 @@ use crate::redis::history::{Answer, complete_answer, form_cluster, members, pref
 use crate::redis::support::{Server, dir, free_port, start_with, wait};
 use std::path::Path;
 
-/// With `retention = 90d`, a drain left only what Redis keeps: raw samples of a week. And Redis then had the
-/// only copy.
+/// With `retention = 90d`, brokers keep raw samples for longer than the week of Redis, so Redis must not get the only copy.
 #[test]
 fn a_drain_keeps_raw_samples_that_redis_does_not() {
     let server = Server::start(free_port(), &[]);

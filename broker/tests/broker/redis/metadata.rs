@@ -11,8 +11,8 @@ const METADATA: [&str; 5] = [
     "monitor:stores",
 ];
 
-/// Hosts and schemas expired after 30 days and their rollups after 730, so ended series disappeared. Keys
-/// that were written with the short time to live are extended, also after their writer has gone.
+/// Without its hosts and schemas, a series disappears although its rollups are kept for 730 days. Keys that were
+/// written with a short time to live are extended, also after their writer has gone.
 #[test]
 fn metadata_outlives_every_block() {
     let server = Server::start(free_port(), &[]);
@@ -51,8 +51,8 @@ fn expired_metadata_is_written_again() {
     }
 }
 
-/// A broker that died left raw samples without minutes, and minutes without hours. Both expired with their
-/// level, and left a hole in the older history.
+/// A broker that dies leaves raw samples without minutes, and minutes without hours. If they expired with their level,
+/// the older history would have a hole.
 #[test]
 fn what_a_stopped_store_had_not_rolled_up_is_kept() {
     let server = Server::start(free_port(), &[]);

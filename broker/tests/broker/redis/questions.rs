@@ -7,7 +7,7 @@ use strobe_broker::control;
 use strobe_wire::ids::HostId;
 use strobe_wire::message::{ApiRequest, ControlMessage, encode};
 
-/// Answers were matched by their id alone, so one host could speak for another.
+/// If answers were matched by their id alone, one host could speak for another.
 #[test]
 fn only_the_host_that_was_asked_can_answer() {
     let (dir, wait) = (dir("questions"), Duration::from_secs(60));

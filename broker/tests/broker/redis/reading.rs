@@ -178,8 +178,7 @@ fn a_broker_without_a_past_finds_hosts_and_history_in_redis() {
     broker.stop();
 }
 
-/// Whoever leaves its cluster goes when others find what it wrote, not when Redis has it: for ten seconds the
-/// series that had come last were in nobody's answers.
+/// A broker may leave its cluster only when others find what it wrote. That can be ten seconds after Redis has it.
 #[test]
 fn a_store_is_read_when_its_newest_series_are_known() {
     let (dirs, base) = ([dir("leaves"), dir("stays")], base_ms());

@@ -22,8 +22,8 @@ fn restored(broker: &Path, name: &str) -> TestDir {
     copy
 }
 
-/// The copy of a cluster's broker owned all shards by higher epochs, went to the Redis that the broker had been
-/// given, with `--store local` too, and the broker's own writes were refused from then on.
+/// A backup that is tried out owns all shards by higher epochs. If it reached the broker's Redis, the broker's own
+/// writes would be refused from then on.
 #[test]
 fn a_tried_backup_leaves_the_brokers_redis_alone() {
     let (server, live) = (Server::start(free_port(), &[]), dir("rehearsal-live"));

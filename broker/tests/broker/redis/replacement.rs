@@ -9,8 +9,7 @@ use crate::redis::support::{Server, dir, free_port, start, wait};
 use std::collections::BTreeMap;
 use strobe_test_support::TestDir;
 
-/// A replacement took the last value of each minute for a raw sample: `max_over_time` was 1 instead of 99,
-/// and the count was that of the minutes.
+/// The last value of a minute is no raw sample. Taking it for one makes `max_over_time` and counts wrong.
 #[test]
 fn a_replacement_answers_as_the_writer_did() {
     let (server, dirs) = (Server::start(free_port(), &[]), dirs("same"));
@@ -45,8 +44,7 @@ fn a_replacement_answers_as_the_writer_did() {
     }
 }
 
-/// A replacement's rollup of a window hid its predecessor's, and what that had not rolled up was not read.
-/// One old sample of its own hid all of the predecessor's minutes.
+/// A replacement's rollups and old samples must hide neither its predecessor's rollups nor what that has not rolled up.
 #[test]
 fn a_replacement_adds_its_own_samples_to_those_of_its_predecessor() {
     let (server, dirs) = (Server::start(free_port(), &[]), dirs("both"));
@@ -123,7 +121,7 @@ fn a_restored_backup_keeps_answering_from_its_raw_samples() {
     assert_eq!(restored.ask("count_over_time(x[30d])", now_ms + DAY_MS), Answer::of(600));
 }
 
-/// Samples that were too old for Redis reached it only with the next hour's rollup, or the next day's.
+/// Samples that are too old for Redis reach it only as rollups, which must not wait for the next hour or day.
 #[test]
 fn old_samples_reach_redis_as_soon_as_they_are_sealed() {
     let (server, dirs) = (Server::start(free_port(), &[]), dirs("backfill"));
@@ -165,7 +163,7 @@ fn rollups_take_over_as_raw_samples_expire_in_redis() {
     }
 }
 
-/// A broker expected raw samples of a week in a Redis that it had been given after it had removed them.
+/// A broker may be given a Redis after it has removed raw samples that Redis would still keep.
 #[test]
 fn a_new_redis_is_not_expected_to_have_removed_samples() {
     let (server, dirs) = (Server::start(free_port(), &[]), dirs("late-redis"));
@@ -178,7 +176,7 @@ fn a_new_redis_is_not_expected_to_have_removed_samples() {
     assert_eq!(store.ask("sum_over_time(x[1h])", now_ms + HOUR_MS), Answer::of(298));
 }
 
-/// A block that Redis had evicted was taken for expired.
+/// A block that Redis has evicted must not pass for expired.
 #[test]
 fn a_block_that_is_gone_too_early_gives_a_warning() {
     let (server, dirs) = (Server::start(free_port(), &[]), dirs("evicted"));
@@ -193,8 +191,8 @@ fn a_block_that_is_gone_too_early_gives_a_warning() {
     assert!(warnings.concat().contains("has dropped blocks"), "{warnings:?}");
 }
 
-/// Brokers without old samples of their own said 1 where the others said 99. While the writer was up, they
-/// computed from its minutes what needs every sample.
+/// That includes brokers without old samples of their own. While the writer is up, they must not compute from its
+/// minutes what needs every sample.
 #[test]
 fn all_brokers_of_a_cluster_give_the_same_answer() {
     let (server, dirs) = (Server::start(free_port(), &[]), dirs("cluster"));

@@ -6,8 +6,8 @@ use crate::redis::support::{Server, dir, free_port, start};
 use std::path::Path;
 use strobe_test_support::wait;
 
-/// Whoever mistyped the URL of `strobe cluster share` had its password in the audit log for ever, and what stood
-/// before an unescaped '/' was asked for as a host.
+/// A mistyped URL for `strobe cluster share` must not put its password in the audit log. What stands before an
+/// unescaped '/' must not be looked up as a host.
 #[test]
 fn a_password_is_in_no_answer_and_no_file_but_its_own() {
     let (server, dir) = (Server::start(free_port(), &["--requirepass", "hunter2"]), dir("secret"));

@@ -135,8 +135,7 @@ fn who_was_deposed_acknowledges_nothing_and_what_it_left_is_taken_in_once() {
     }
 }
 
-/// The log of a drained broker was recovered although it handed over the same samples as segments, and
-/// rollups counted them twice.
+/// A drained broker hands the same samples over as segments. If its log were recovered too, rollups would count them twice.
 #[test]
 fn the_log_of_a_broker_that_is_drained_is_taken_only_if_it_stops() {
     let server = Server::start(free_port(), &[]);
@@ -162,8 +161,7 @@ fn the_log_of_a_broker_that_is_drained_is_taken_only_if_it_stops() {
     drop((old, new));
 }
 
-/// Maintenance once committed the first part of a log whose append had failed. The whole log was offered
-/// again, so that part was written twice.
+/// The whole log is offered again, so a first part that maintenance had committed would be written twice.
 #[test]
 fn a_log_that_fails_halfway_is_discarded_before_maintenance() {
     let server = Server::start(free_port(), &[]);

@@ -73,7 +73,7 @@ fn a_user_comes_in_by_tls_on_both_sides() {
     assert_eq!(query(&other, "x[2h]", base), (20 * 60, vec![]));
 }
 
-/// A certificate from `openssl req -x509` is marked as an authority, and was refused as its own `redis_ca`.
+/// A certificate from `openssl req -x509` is marked as an authority, and must still serve as its own `redis_ca`.
 #[test]
 fn a_self_signed_certificate_is_trusted_for_its_own_names() {
     let (dir, base) = (dir("tls-self-signed"), whole_hour_ms());

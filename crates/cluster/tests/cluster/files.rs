@@ -73,7 +73,7 @@ impl Three {
     }
 }
 
-/// Applying an entry was not synced, so a broker that crashed and then found no leader took a revoked key again.
+/// Otherwise a broker that crashes and then finds no leader would accept a revoked key again.
 #[test]
 fn a_change_of_accounts_survives_a_crash_without_a_leader() {
     let dir = dir("crashed");

@@ -83,7 +83,7 @@ fn a_false_report_of_the_leaders_end_changes_nothing() {
     assert_eq!(cluster.owners(), owners);
 }
 
-/// The status showed three voters as soon as they were promoted, and the cluster then did not survive its leader.
+/// Three voters in the status must mean that the cluster survives its leader, which is not yet so at their promotion.
 #[test]
 fn a_leader_is_replaced_once_all_have_a_full_vote() {
     let survives_once = |is_ready: fn(&ClusterNode, u64) -> bool| {

@@ -115,7 +115,7 @@ fn loki_json_keeps_good_entries_and_counts_the_rest() {
     assert!(logs.first_rejection.unwrap().starts_with("timestamp too old"));
 }
 
-/// python-logging-loki sends `tags={"shard": 3}` as a number, and the whole request was refused.
+/// python-logging-loki sends `tags={"shard": 3}` as a number.
 #[test]
 fn numbers_and_booleans_in_labels_become_text() {
     let body = br#"{"streams": [{"stream": {"app": 3, "no": null}, "values": [["9", "x", {"ok": true}]]}]}"#;
@@ -210,7 +210,7 @@ fn both_otlp_encodings_give_the_same_entries() {
     assert_eq!(lines(&protobuf), expected);
 }
 
-/// The first field of a value was taken whatever its name, though OTLP requires that unknown ones be ignored.
+/// OTLP requires that unknown fields be ignored, even as the first field of a value.
 #[test]
 fn an_unknown_field_does_not_replace_the_body() {
     let body =
@@ -233,7 +233,7 @@ fn a_small_request_that_expands_too_far_is_refused() {
     assert_eq!(loki.unwrap_err(), PushError::TooLarge);
 }
 
-/// Only `],` was counted, so 150 KB of gzip with millions of empty streams took gigabytes.
+/// 150 KB of gzip can hold millions of empty streams, which take gigabytes if they are parsed at once.
 #[test]
 fn json_with_very_many_values_is_read_one_stream_at_a_time() {
     let streams = [r#"{"stream":{"a":""}}"#].repeat(700_000).join(",");
@@ -242,14 +242,14 @@ fn json_with_very_many_values_is_read_one_stream_at_a_time() {
     assert!(loki.is_ok());
 }
 
-/// The commas in lines were counted as values, so a batch of JSON or CSV lines could get a 413, and be lost.
+/// Lines of JSON or CSV have many commas, which must not get their batch a 413.
 #[test]
 fn text_in_strings_does_not_count_as_values() {
     assert_eq!(count_json_values(br#"["a,[{\",", "\\", {"b": "],"}]"#), 4);
     assert_eq!(count_json_values(br#"["a,\"#), 1);
 }
 
-/// The size was checked only for entries, so streams without any were collected without bound.
+/// Otherwise they could be collected without bound.
 #[test]
 fn streams_without_entries_count_towards_the_size() {
     let padding = "x".repeat(1000);
@@ -281,7 +281,7 @@ fn bulk_actions_succeed_or_fail_one_by_one() {
     }
 }
 
-/// All trailing digits were cut with the date, so `s3` became `s`, and `web01` and `web02` one service.
+/// Other trailing digits are part of the name: `s3` stays `s3`, and `web01` and `web02` are two services.
 #[test]
 fn only_the_date_is_cut_from_an_index() {
     for (index, service) in [

@@ -272,7 +272,7 @@ mod tests {
         assert_eq!(lines, wanted.map(str::as_bytes));
     }
 
-    /// A file with CR line ends was one long comment, and gave neither samples nor an error.
+    /// With CR line ends, a file must not be read as one long comment.
     #[test]
     fn a_file_may_have_any_line_ends() {
         let wanted = ["# HELP a 5\" disk", "a{b=\"\\\"\r\"} 1", "", "c 2"];

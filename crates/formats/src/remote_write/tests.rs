@@ -41,7 +41,7 @@ fn read(message: &[u8]) -> (Vec<(String, usize)>, WriteTally) {
     (taken, tally)
 }
 
-/// One such series had a request of 500 good ones refused whole.
+/// The other series of the request are stored.
 #[test]
 fn a_series_that_cannot_be_stored_costs_itself_alone() {
     let (name, long) = (&b"__name__"[..], [b'x'; 5000]);
@@ -127,7 +127,7 @@ fn headers_of_another_version_are_named() {
     }
 }
 
-/// Its message is empty to who reads it as 1.0: it was answered 204, and nothing was stored.
+/// Read as 1.0, its message is empty, so it would get a 204 with nothing stored.
 #[test]
 fn a_second_version_without_its_header_is_known() {
     let mut message = Vec::new();

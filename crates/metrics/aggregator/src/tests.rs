@@ -106,7 +106,7 @@ fn one_wrong_timestamp_costs_only_its_sample() {
     }
 }
 
-/// The series that had samples in windows of the future were refused as late for as long as the step.
+/// Series with samples in windows that are now in the future must not be refused as late.
 #[test]
 fn aggregation_goes_on_after_the_clock_was_set_back() {
     let mut windows = RuleWindows::new(rule(), 1 << 20, 3_600_000);

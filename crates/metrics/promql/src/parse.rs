@@ -346,7 +346,6 @@ mod tests {
         }
     }
 
-    /// The parser read escapes in backticks, and only patterns were spared that.
     #[test]
     fn a_string_in_backticks_has_no_escapes_wherever_it_stands() {
         for raw in [r"C:\Data", r"ends\", r"\n\\\é", "\"'#){", "two\r\nlines", ""] {

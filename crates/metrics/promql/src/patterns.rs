@@ -98,7 +98,7 @@ mod tests {
         assert!(parse_with_patterns(r#"up{a=~"\\q"}"#).is_err());
     }
 
-    /// One query with such a pattern ended the broker.
+    /// Cutting the pattern inside such a letter would panic.
     #[test]
     fn a_backslash_before_a_letter_of_several_bytes_is_an_error() {
         assert!(parse_with_patterns(r#"up{a=~"\é"}"#).unwrap_err().contains("escape"));

@@ -157,7 +157,7 @@ fn find_resets(values: &[f64], start: usize) -> Vec<usize> {
 
 /// Summaries cost about as much as reading each sample so many times.
 const OVERLAP_MIN: usize = 3;
-/// So many resets in a window cost about as much as the step, which has been charged.
+/// This many resets in a window are not charged: they cost about as much as the step, which is.
 const FREE_RESETS_MAX: usize = 16;
 
 #[cfg(test)]

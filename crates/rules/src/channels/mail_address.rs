@@ -258,7 +258,7 @@ mod tests {
         }
     }
 
-    /// `strobe alerts check` said nothing of an address with which every mail would fail.
+    /// Every mail to such an address would fail, so `strobe alerts check` has to say so.
     #[test]
     fn a_bad_address_loads_with_a_warning_and_fails_the_check() {
         for (from, to, bad_key) in [

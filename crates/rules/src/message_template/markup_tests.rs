@@ -1,7 +1,7 @@
 //! The markup of annotations.
 //!
-//! A rule's `action` had a command in backticks. It reached Slack with look-alike characters and could not be
-//! pasted, because the rule's own text was escaped like the labels in it.
+//! A rule's own text must not be escaped like the labels in it. Otherwise a command in backticks reaches Slack with
+//! look-alike characters, and cannot be pasted.
 
 use super::MarkupKind::{
     self, BasicMarkdown, InlineHtml, Markdown, Slack, Teams, TelegramMarkdown, TelegramMarkdownV2,

@@ -82,7 +82,7 @@ fn an_expression_tells_what_to_draw_and_how_to_look_for_its_data() {
     "#]].assert_eq(&expressions.map(describe).concat());
 }
 
-/// `rules check` accepted an unsupported function, and the rule then failed in every round.
+/// A rule with an unsupported function would fail in every round, so `rules check` has to refuse it.
 #[test]
 fn what_the_engine_cannot_evaluate_is_refused_with_its_line() {
     for (rule, wanted) in [

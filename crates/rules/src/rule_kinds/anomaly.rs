@@ -69,7 +69,7 @@ mod tests {
     use crate::rehearsal::{RehearsalRequest, rehearse};
     use strobe_store::TimeRange;
 
-    /// One download was five unusual series, one for each link that it passed, and fired the rule by itself.
+    /// One download shows on each of five stacked links, and must not fire the rule by itself.
     #[test]
     fn a_burst_counts_once_however_many_devices_it_passes() {
         let mut store = TestStore::new("stacked-anomaly", DAY_MS);

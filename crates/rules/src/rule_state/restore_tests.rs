@@ -60,7 +60,7 @@ fn firing_minute(wait: &str, course: &str) -> Option<i64> {
     None
 }
 
-/// After an outage of over 5 minutes `for` began again, so an alert fired hours later than in Prometheus.
+/// If `for` began again, the alert would fire hours later than in Prometheus.
 #[test]
 fn the_time_spent_pending_outlasts_an_outage_of_up_to_an_hour() {
     let (pending, outage) = ("x".repeat(21), " ".repeat(19));

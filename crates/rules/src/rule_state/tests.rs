@@ -172,7 +172,7 @@ fn describe(alerts: &[ReportedAlert]) -> String {
     lines.join(", ")
 }
 
-/// After a failover it was held as unknown, waiting for data that its rule does not read.
+/// After a failover it must not be held as unknown, waiting for data that its rule does not read.
 #[test]
 fn a_restored_alert_of_a_rule_without_series_ends_at_once() {
     let [mut first, mut second] = [(); 2].map(|()| AlertStory::new("expr: hour()"));
@@ -181,7 +181,7 @@ fn a_restored_alert_of_a_rule_without_series_ends_at_once() {
     second.step(2, "", "a resolved");
 }
 
-/// HostLost held back an alert on a recording of `up` for ever, and one whose recorded series had ended kept firing.
+/// `HostLost` must not hold back an alert on a recording of `up`, and an alert whose recorded series has ended must resolve.
 #[test]
 fn a_prometheus_rule_waits_neither_for_a_lost_host_nor_for_a_vanished_series() {
     for script in ["", "up: a=1", "up: a=0", "up: a=0; x: a=1", "retired"] {
@@ -209,7 +209,7 @@ fn a_prometheus_rule_is_held_only_while_its_answer_is_incomplete() {
     story.step(300, "up: a=0; partial", "a resolved");
 }
 
-/// A broker that was away for one round made `for` begin again.
+/// A broker may be away for one round.
 #[test]
 fn a_short_gap_in_the_data_does_not_restart_for() {
     let mut story = AlertStory::prometheus("expr: x > 9, for: 10m");
@@ -231,7 +231,8 @@ fn after_a_restart_a_prometheus_rule_waits_a_minute_for_data_and_no_longer() {
     second.step(62, "up: a=0", "a given up");
 }
 
-/// Alerts on recordings of `up` and of filters had the same two faults when they were made in the form.
+/// A rule that is made in the form holds its alerts as unknown. That must neither delay an alert on a recording of
+/// `up`, nor keep one on a recorded filter firing.
 #[test]
 fn a_holding_rule_knows_what_a_recorded_series_stands_for() {
     let recorded = "{record: r, expr: min(up)}, {record: x, expr: 2 * r}, \
@@ -450,7 +451,7 @@ fn a_reload_ends_only_what_no_rule_raises_any_more() {
     assert_eq!(story.source.log.matches("NaN").count(), 2);
 }
 
-/// Five minutes after the only broker's disk had filled, every firing alert was sent as resolved.
+/// While the only broker's disk is full, series have no new samples. That must not look like a recovery.
 #[test]
 fn an_outage_of_strobe_resolves_nothing_until_the_window_is_whole_again() {
     for (expr, length_s, wait_s) in

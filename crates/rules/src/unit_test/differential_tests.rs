@@ -31,8 +31,8 @@ struct RandomFleet {
     inputs: Vec<Value>,
 }
 
-/// Alerts were held as unknown whatever their rule. One over `min by (job, instance) (up)` never fired, and one over
-/// `count(worker_ok == 0)` outlasted the recovery by an hour. `rules test` showed neither.
+/// Alerts of Prometheus rules are not held as unknown. Otherwise one over `min by (job, instance) (up)` would never
+/// fire, and one over `count(worker_ok == 0)` would outlast the recovery.
 #[test]
 fn prometheus_rules_fire_and_resolve_as_in_promtool_live_tested_and_rehearsed() {
     for seed in 0..seed_count() {
@@ -69,7 +69,7 @@ fn prometheus_rules_fire_and_resolve_as_in_promtool_live_tested_and_rehearsed() 
     }
 }
 
-/// `rate` divided by its range last, where Prometheus does it first, so expected values of promtool failed.
+/// The order of operations matters: in `rate`, Prometheus divides by the range first.
 #[test]
 fn range_functions_equal_those_of_promtool_to_the_last_bit() {
     for seed in 0..seed_count() {

@@ -124,7 +124,7 @@ fn a_failure_says_where_and_what() {
     }
 }
 
-/// A test ended every alert with its series, so it passed where a broker did otherwise.
+/// Otherwise a test could pass although a broker does something else.
 #[test]
 fn a_rule_holds_its_alerts_in_a_test_as_it_does_in_a_broker() {
     let holding = RULES.replace("for: 1m", "for: 1m\n    keep_unknown_for: 10m");

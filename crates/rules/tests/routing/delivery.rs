@@ -57,7 +57,7 @@ fn what_was_rejected_is_told_again_soon() {
     assert_eq!((world.attempts.len(), world.dispatcher.counters().given_up), (2, 1));
 }
 
-/// A receiver answered 404 for 15 s, and the resolution was lost for good.
+/// A receiver may answer 404 for only a few seconds.
 #[test]
 fn a_rejected_resolution_is_sent_again_even_after_a_restart() {
     let mut world = TestWorld::new(ONE_GROUP);

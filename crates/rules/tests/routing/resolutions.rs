@@ -1,8 +1,7 @@
 //! Whoever was told that an alert fires is told of its end.
 //!
-//! An alert paged somebody, was silenced, and recovered. The silence kept the resolution back too, so the incident
-//! stayed open for good. The same happened under an inhibition or a mute time, to a receiver that was no longer
-//! escalated to, and after an edit of the routes.
+//! Otherwise the incident stays open for good. This holds under a silence, an inhibition or a mute time, for a receiver
+//! that is no longer escalated to, and after an edit of the routes.
 
 use crate::world::{ONE_GROUP, TestWorld, labels, ms};
 use proptest::prelude::*;

@@ -420,7 +420,7 @@ mod tests {
         assert_eq!(read(&place.0).0, [b"c".to_vec()]);
     }
 
-    /// A disk that is full to the last byte: a restart made a file, could not, and did not start.
+    /// On a disk that is full to the last byte, a start cannot make a file.
     #[test]
     fn a_start_needs_no_room_and_numbers_go_on() {
         let place = Place::new("lazy");
@@ -455,8 +455,8 @@ mod tests {
         assert_eq!(read(&place.0).0, [b"c".to_vec()]);
     }
 
-    /// With its only file the journal lost its count: what came after a restart had numbers that were sealed
-    /// already, and was thrown away at the next one.
+    /// The count must outlive the journal's only file. Records with numbers that are sealed already would be discarded
+    /// at the next restart.
     #[test]
     fn numbers_go_on_behind_a_first_commit_that_failed() {
         let place = Place::new("count");
@@ -479,8 +479,8 @@ mod tests {
         assert!(sealed < journal.active(), "{sealed} {}", journal.active());
     }
 
-    /// The kernel says once that a sync failed; the next one of the same file succeeds, whatever the
-    /// disk has. What was not acknowledged then was believed to be there one commit later.
+    /// The kernel reports a failed sync only once. The next sync of the same file succeeds, whatever the
+    /// disk has, and so proves nothing.
     #[test]
     fn a_sync_that_failed_is_not_asked_for_again() {
         let place = Place::new("sync");
@@ -526,7 +526,7 @@ mod tests {
         assert!(other.to_string().contains("strobe journal 9"), "{other}");
     }
 
-    /// A crash during the first start left a zero in the version, and the broker never started again.
+    /// A crash during the first start can leave a zero in the version.
     #[test]
     fn a_version_file_that_a_crash_has_torn_is_written_again() {
         for torn in ["strobe journa\0 1", "\0\0\0", "strobe jourNal 1\n"] {

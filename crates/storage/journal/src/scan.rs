@@ -218,7 +218,8 @@ const INVALID_LENGTH: &str = "corrupt: invalid record length";
 mod tests {
     use super::*;
 
-    /// A flipped bit in a length passed for a torn tail, so queries lacked acknowledged samples without a warning.
+    /// A flipped bit in a length must not pass for a torn tail, or queries would lack acknowledged
+    /// samples without a warning.
     #[test]
     fn only_a_file_that_is_cut_short_is_torn() {
         let dir = strobe_test_support::TestDir::in_memory("journal-lengths");

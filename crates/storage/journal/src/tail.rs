@@ -188,8 +188,8 @@ mod tests {
         std::fs::remove_dir_all(dir).unwrap();
     }
 
-    /// Recovery takes what is whole behind a torn record, and a follower passed it over: it was acknowledged as
-    /// copied, and was not.
+    /// Recovery takes what is whole behind a torn record. A follower that skipped it would acknowledge
+    /// it without having a copy.
     #[test]
     fn a_reader_finds_what_recovery_finds() {
         let dir = std::env::temp_dir().join(format!("journal-torn-{}", std::process::id()));

@@ -1,8 +1,8 @@
-//! A sender put a new label value on each sample until the broker ran out of memory, and the restart ran out
-//! too: the replay counted 16 bytes for a series that took 600, and the first seal copied every name twice.
+//! A store must restart within its memory after a sender has put a new label value on each sample. So the replay has to
+//! count what a series really takes, some 600 bytes, and the first seal must not copy every name twice.
 //!
-//! The stores here are written without limits, as a released broker did. Each case has a process of its own for
-//! writing and one for measuring, since memory is counted by process.
+//! The stores here are written without limits, as a released broker did. Each case has a process of its own for writing
+//! and one for measuring, since memory is counted by process.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on says where")]
 

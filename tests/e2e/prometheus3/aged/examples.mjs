@@ -1,4 +1,4 @@
-// Everyday requests that once went wrong on rollups: Grafana's windows, old gauges, very long windows, and an alert.
+// Everyday requests that are easy to get wrong on rollups: Grafana's windows, old gauges, very long windows, and an alert.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -70,7 +70,7 @@ fn files_that_changed_while_the_broker_was_down_are_a_change() {
     assert_eq!(texts, ["groups: [] # old", "groups: [] # new"]);
 }
 
-/// A value with a stray `%` was quoted by the error about it, and the error by the log.
+/// An error about a value with a stray `%` must not quote it, since errors are logged.
 #[test]
 fn no_password_or_key_reaches_a_log() {
     let strobe = TestStrobe::start("audit-secrets", &[]);

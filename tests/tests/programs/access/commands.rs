@@ -90,7 +90,7 @@ fn commands_reach_https_with_a_key_and_say_what_is_missing() {
     assert!(remote(&viewer, "query 1+1").is_err());
 }
 
-/// `--ca-file` did not accept the dashboard's own certificate if `openssl req -x509` had made it.
+/// `--ca-file` must accept the dashboard's own certificate, which `openssl req -x509` marks as an authority.
 #[test]
 fn commands_trust_a_self_signed_certificate() {
     let folder = strobe_tests::Folder::new("access-self-signed");

@@ -101,7 +101,7 @@ fn two_senders_of_one_series_are_reported_but_a_new_key_is_not() {
     strobe.wait_for_line("two senders appear to write the same series of \"m\"");
 }
 
-/// 200 old samples went to one broker and every second one to another. After a restart their sum was 300.
+/// 200 old samples go to one broker, and every second one also to another.
 #[test]
 fn a_sample_that_is_sent_to_two_brokers_counts_once_or_is_warned_of() {
     // Only rollups can count a sample twice, and by default raw samples would stay.

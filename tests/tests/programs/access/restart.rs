@@ -7,7 +7,7 @@ use strobe_tests::Process;
 
 const READ: &str = "live/grant";
 
-/// A key, revoked while a broker was down, worked there until the broker had heard from the leader.
+/// A key may be revoked while a broker is down, which learns of that only from the leader.
 #[test]
 fn a_restarted_broker_catches_up_before_it_accepts_credentials() {
     check_restart(TestStrobe::start("catch-up", &[]), "catch-up-peer");

@@ -1,4 +1,4 @@
-//! A sender put a new `request_id` on each sample. Every request got 204 until the broker ran out of memory.
+//! A sender that puts a new `request_id` on each sample must be refused before the broker runs out of memory.
 
 use crate::access::client::{HttpAnswer, HttpClient, repeat};
 use crate::access::support::{StrobeSetup, TestStrobe, reserve_address};
@@ -78,7 +78,8 @@ fn a_recording_rule_over_its_limit_fails_with_the_reason() {
     assert_eq!(value(&client, "count(copy)"), "5");
 }
 
-/// Each thread had a heap that reserved 64 MiB of address space, 3.4 GiB in all, so the last threads did not start.
+/// A heap for each thread reserves 64 MiB of address space, 3.4 GiB in all. Under a lower limit, all
+/// threads must still start.
 #[test]
 fn strobe_up_works_with_little_address_space_and_limits_its_series_to_fit() {
     for (option, kib, series_max) in

@@ -44,7 +44,7 @@ fn a_round_ends_at_its_limit_and_the_rules_that_are_left_say_why() {
     });
 }
 
-/// Each rule once left 26 KiB behind: in its trees, and in the heaps of three threads that had parsed it.
+/// A rule can leave memory behind in its trees, and in the heap of each thread that parses it.
 #[test]
 fn applying_a_large_file_leaves_little_memory_behind() {
     let strobe = TestStrobe::start("large", AlertingSetup::default());

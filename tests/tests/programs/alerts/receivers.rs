@@ -4,7 +4,7 @@ use crate::alerts::receiver::WebhookReceiver;
 use crate::alerts::support::{AlertingSetup, TestStrobe, until_available};
 use serde_json::{Value, json};
 
-/// An alert paged somebody, was silenced and recovered. Its incident stayed open for good.
+/// An alert pages somebody, is silenced and recovers. Without the resolution, its incident stays open for good.
 #[test]
 fn a_silenced_alert_resolves_in_pagerduty_after_a_restart() {
     let hook = WebhookReceiver::start();
@@ -35,7 +35,7 @@ fn a_silenced_alert_resolves_in_pagerduty_after_a_restart() {
     assert_eq!(closed["dedup_key"], opened["dedup_key"]);
 }
 
-/// A command in backticks reached Slack with look-alike characters, and could not be pasted.
+/// Escaping gives a command in backticks look-alike characters in Slack, so that it cannot be pasted.
 #[test]
 fn a_rule_keeps_its_markup_and_a_posted_alert_does_not() {
     let hook = WebhookReceiver::start();

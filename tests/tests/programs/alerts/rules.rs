@@ -117,8 +117,8 @@ fn a_dead_host_fires_once_and_resolves_nothing_until_it_is_retired() {
     );
 }
 
-/// An alert on a recording of `up` was held back for the very host that it was about, and one on a recorded
-/// count kept firing for an hour after the recovery.
+/// An alert on a recording of `up` must fire for the lost host itself, and one on a recorded count must
+/// resolve with the recovery.
 #[test]
 fn alerts_on_recorded_series_fire_and_resolve_as_in_prometheus() {
     let rules = "groups:\n- name: g\n  interval: 200ms\n  rules:
@@ -147,7 +147,7 @@ fn alerts_on_recorded_series_fire_and_resolve_as_in_prometheus() {
     }
 }
 
-/// An unsupported function was accepted everywhere, and the rule then failed in every round.
+/// A rule with an unsupported function would fail in every round.
 #[test]
 fn a_rule_that_cannot_be_evaluated_is_refused_at_every_entry_point() {
     let yaml = "groups:\n- name: g\n  rules:\n  - alert: A\n    expr: start_timestamp(up)\n";

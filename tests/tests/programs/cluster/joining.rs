@@ -4,7 +4,7 @@ use crate::support::Cluster;
 use crate::support::redis::{fill, whole_hour_ms};
 use strobe_tests::wait;
 
-/// Until it had the list of members, a new one answered from its own empty store, without a warning.
+/// Until it has the list of members, a new one knows only its own empty store.
 #[test]
 fn a_new_member_answers_in_full_or_warns() {
     let end_ms = whole_hour_ms();

@@ -1,4 +1,4 @@
-//! A broker whose name gets another IP address. The others went on dialling the old one.
+//! A broker's name gets another IP address, and the others must dial the new one.
 
 use crate::logs::harness::program_path;
 use std::process::Command;

@@ -6,7 +6,7 @@ use strobe_tests::{Folder, Process, fake_procfs, run, wait};
 use strobe_wire::limits::SHARDS;
 use strobe_wire::shard::capacity;
 
-/// The broker that had it before went on answering for the old name, and the host counted twice.
+/// If its former broker went on answering for the old name, the host would count twice.
 #[test]
 fn a_renamed_host_has_one_name_at_all_brokers() {
     let cluster = Cluster::start("names", 3);

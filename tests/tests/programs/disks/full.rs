@@ -33,8 +33,7 @@ fn a_full_disk_stops_acknowledgements_and_nothing_else() {
     println!("{} frames, each once", judge(cluster, agents));
 }
 
-/// One of three: it goes on being one of them, through a restart too. Once that was the end of its part in the
-/// cluster: what brokers agree on found no room, and its file could not even be opened.
+/// One of three stays a member, through a restart too, although the replicated state needs room on the same disk.
 #[test]
 fn a_full_disk_is_no_reason_to_leave_a_cluster() {
     let disk = RefCell::new(None);

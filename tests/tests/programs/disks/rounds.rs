@@ -4,9 +4,9 @@ use super::disk::Disk;
 use strobe_tests::ledger::LedgerWriter;
 use strobe_tests::{Folder, Process, free_address, http_get, wait};
 
-/// The write that finds the end of the disk is cut short somewhere in a commit. By io_uring its rest once went over
-/// its beginning, for which there was room, and was acknowledged: every third disk lost a request or more. Each of
-/// `STROBE_ROUNDS` disks (3) fills up some times, and its broker ends well or is killed.
+/// The write that finds the end of the disk is cut short somewhere in a commit. With io_uring, its rest must not go
+/// over its beginning, where there is room. Each of `STROBE_ROUNDS` disks (3) fills up several times, and its broker
+/// stops cleanly or is killed.
 #[test]
 fn a_disk_that_fills_up_loses_nothing_that_was_acknowledged() {
     let rounds = std::env::var("STROBE_ROUNDS").map_or(3, |text| text.parse().expect("a number"));

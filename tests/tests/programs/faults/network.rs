@@ -262,10 +262,10 @@ pub(super) fn cut_one_way(cluster: &Cluster, from: usize, to: usize) {
 /// A second, another one when an agent goes over to reading its acknowledgements with its next tick, and what a
 /// busy machine adds.
 const NO_GAP: Duration = Duration::from_millis(2500);
-/// A second until the next row, 700 ms without an answer, and dials that are tried again after half a second and
-/// a second; held for four seconds by whoever it asked, an agent was without an acknowledgement for 5.5 s and more.
+/// A second until the next row, 700 ms without an answer, and dials that are tried again after half a second and a
+/// second. An agent that another broker holds for four seconds exceeds this.
 const MISSED_MAX: Duration = Duration::from_millis(4500);
 const GAP_MAX: Duration = Duration::from_secs(4);
-/// Where datagrams are lost, an agent may leave an owner that is well, and is sent back to it: of 2,160 rows the
-/// one that waited longest waited 4.5 s (7.4 s before whoever was asked listened for the owner itself).
+/// Where datagrams are lost, an agent may leave an owner that is well, and is sent back to it: of 2,160 rows the one
+/// that waited longest waited 4.5 s.
 const BAD_MAX: Duration = Duration::from_secs(9);

@@ -106,7 +106,8 @@ fn a_resent_delta_that_is_in_no_copy_counts_twice_only_with_a_warning() {
     }
 }
 
-/// A broker that had just started began totals of its own, and each step back to the owner's counted as an increase.
+/// A broker that has just started must not begin totals of its own. Each step back to the owner's would
+/// count as an increase.
 #[test]
 fn deltas_count_once_through_quick_restarts() {
     for settings in [DEFAULT_DURABILITY, "copies=1"] {
@@ -129,7 +130,7 @@ fn deltas_count_once_through_quick_restarts() {
     }
 }
 
-/// It knew the members, but not yet who owns what, and began totals of the others' series.
+/// It knows the members before it knows who owns what, and must not begin totals of the others' series.
 #[test]
 fn a_broker_takes_no_deltas_until_it_knows_their_owners() {
     let mut site = CopySite::start("unconfirmed-deltas", ["copies=1"; 3]);
@@ -149,7 +150,6 @@ fn a_broker_takes_no_deltas_until_it_knows_their_owners() {
     assert_eq!(increases(&site.http[1]), [1.0; 9]);
 }
 
-/// 36 lines were found for 30, without a warning.
 #[test]
 fn lines_that_are_resent_after_their_owner_died_for_good_count_once() {
     let mut site = CopySite::start("resent-lines", ["durability=wal+peer"; 3]);

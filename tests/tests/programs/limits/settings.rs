@@ -22,7 +22,7 @@ fn is_waiting(server: &Server) -> bool {
     strobe(server, &["status"]).1.contains("a retention was shortened")
 }
 
-/// A second `config apply` dropped the rule, the preview counted no logs, and a rollback came too late.
+/// A second `config apply` may drop the rule by accident. The preview must count the lines that would be deleted.
 #[test]
 fn a_dropped_rule_deletes_nothing_until_a_rollback_is_too_late() {
     let folder = Folder::new("limits-rollback");

@@ -14,7 +14,6 @@ fn alerts(server: &Server) -> String {
     http_get(&server.http, "/api/v1/alerts").unwrap().1
 }
 
-/// 4 samples of each series were left of such a backfill, and no rollup.
 #[test]
 fn a_backfill_over_the_limit_keeps_every_day_and_says_what_it_has_thinned() {
     let folder = Folder::new("limits-backfill");

@@ -164,7 +164,7 @@ fn a_drained_broker_hands_over_every_acknowledged_line() {
         pusher.join().unwrap()
     });
     cluster.lose(2);
-    // A resend was stored twice if only the drained broker had known it.
+    // A resend must be recognised even if only the drained broker stored the original.
     push_sealed(0);
 
     for at in 0..2 {

@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use std::io::Write;
 use strobe_tests::{Folder, run, wait};
 
-/// The backup lacked the read positions, so the restored agent stored every line again.
+/// The backup has to include the read positions.
 #[test]
 fn a_restored_agent_reads_only_the_lines_that_the_backup_lacks() {
     for is_encrypted in [false, true] {

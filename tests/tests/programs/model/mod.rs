@@ -37,7 +37,6 @@ fn random_plans_agree_with_the_model() {
     }
 }
 
-/// While the head was sealed, about one `count` in ten was too low.
 #[test]
 fn answers_are_whole_during_a_seal() {
     let round = [Step::WriteWide, Step::Advance(11 * MINUTE_MS)];
@@ -46,7 +45,6 @@ fn answers_are_whole_during_a_seal() {
     run::check("seal", &Plan { seed: 1, setup, steps: round.repeat(6) });
 }
 
-/// Each restart, and a restore ten days later, added old samples to the rollups once more.
 #[test]
 fn old_samples_count_once_after_restarts_and_a_restore() {
     let steps = vec![
@@ -66,7 +64,7 @@ fn old_samples_count_once_after_restarts_and_a_restore() {
     run::check("restarts", &Plan { seed: 2, setup, steps });
 }
 
-/// A broker with an empty directory took the rollups in Redis for samples, so it missed maxima and counts.
+/// A broker with an empty directory must not take the rollups in Redis for samples, or maxima and counts are wrong.
 #[test]
 fn a_replacement_reads_what_the_lost_broker_wrote() {
     let steps = vec![
@@ -81,7 +79,7 @@ fn a_replacement_reads_what_the_lost_broker_wrote() {
     run::check("replacement", &Plan { seed: 3, setup, steps });
 }
 
-/// A drain left its samples to Redis alone, which keeps them for a shorter time than the brokers do.
+/// Redis keeps samples for a shorter time than the brokers do.
 #[test]
 fn a_drain_keeps_samples_that_redis_does_not() {
     let steps = vec![Step::Write { age_ms: 20 * DAY_MS }, Step::Drain, Step::Advance(8 * DAY_MS)];
@@ -90,7 +88,7 @@ fn a_drain_keeps_samples_that_redis_does_not() {
     run::check("drain", &Plan { seed: 4, setup, steps });
 }
 
-/// The keys that describe a series expired after 30 days, long before its rollups.
+/// The keys that describe a series must not expire before its rollups.
 #[test]
 fn ended_series_stay_in_redis_as_long_as_their_rollups() {
     let steps = vec![
@@ -105,7 +103,7 @@ fn ended_series_stay_in_redis_as_long_as_their_rollups() {
     run::check("metadata", &Plan { seed: 5, setup, steps });
 }
 
-/// A standalone broker's deletion erased the lines of the cluster that it joined, and the other way round.
+/// A standalone broker's deletion must not erase the lines of the cluster that it joins, nor the other way round.
 #[test]
 fn a_join_keeps_the_lines_of_both_sides() {
     let steps = [
@@ -119,7 +117,7 @@ fn a_join_keeps_the_lines_of_both_sides() {
     run::check("join", &Plan { seed: 6, setup: CLUSTER, steps });
 }
 
-/// Brokers expired data by their own retention before they knew the fleet's.
+/// A broker must not expire data by its own retention before it knows the fleet's.
 #[test]
 fn the_retention_of_the_fleet_holds_through_restarts_and_a_restore() {
     let steps = vec![
@@ -136,7 +134,7 @@ fn the_retention_of_the_fleet_holds_through_restarts_and_a_restore() {
     run::check("fleet-retention", &Plan { seed: 7, setup: CLUSTER, steps });
 }
 
-/// A drain skipped a segment that it could not open, and reported success.
+/// Skipping the segment and reporting success would lose its samples.
 #[test]
 fn a_drain_waits_for_an_unreadable_segment() {
     let steps = [LogStep::Push { age_ms: 0 }, LogStep::DrainUnreadable].map(Step::Logs).to_vec();
@@ -144,7 +142,7 @@ fn a_drain_waits_for_an_unreadable_segment() {
     run::check("unreadable", &Plan { seed: 8, setup: CLUSTER, steps });
 }
 
-/// A few seconds with a wrong clock erased all logs and raw samples.
+/// A few seconds with a wrong clock could erase all logs and raw samples.
 #[test]
 fn a_wrong_clock_expires_nothing() {
     let steps = vec![
@@ -163,7 +161,7 @@ fn a_wrong_clock_expires_nothing() {
     run::check("wrong-clock", &Plan { seed: 9, setup, steps });
 }
 
-/// Rollups took a second for each empty hour, so samples after a long pause expired in Redis without any.
+/// Empty hours must take no time, or the samples after a long pause expire in Redis before they are rolled up.
 #[test]
 fn rollups_catch_up_after_weeks_without_samples() {
     let steps = vec![
@@ -179,7 +177,7 @@ fn rollups_catch_up_after_weeks_without_samples() {
     run::check("pause", &Plan { seed: 11, setup, steps });
 }
 
-/// A replacement took 10 s to extend the keys of 300 hosts that were not rolled up, and began anew at each start.
+/// A replacement has to extend the keys of 300 hosts that are not rolled up, although it is restarted again and again.
 #[test]
 fn a_short_lived_replacement_keeps_what_was_not_rolled_up() {
     for brokers in [1, 3] {
@@ -200,21 +198,21 @@ fn copies_survive_lost_emptied_and_outdated_disks() {
     run::check("copies", &Plan { seed: 12, setup: Setup { retention_days: 7, ..CLUSTER }, steps });
 }
 
-/// A load balancer sent the resend to another broker, which stored the lines again.
+/// A load balancer may send the resend to another broker.
 #[test]
 fn a_push_that_is_repeated_at_each_broker_counts_once() {
     let steps = vec![Step::Logs(LogStep::PushEverywhere)];
     run::check("repeated", &Plan { seed: 13, setup: CLUSTER, steps });
 }
 
-/// The cluster's earlier deletion removed the samples that the new broker had brought.
+/// The cluster's earlier deletion does not apply to the samples that the new broker brings.
 #[test]
 fn a_join_after_a_deletion_keeps_the_new_brokers_samples() {
     let steps = vec![Step::Write { age_ms: HOUR_MS }, Step::JoinAfterDeletion];
     run::check("joined", &Plan { seed: 14, setup: CLUSTER, steps });
 }
 
-/// The broker acknowledged writes that the cluster never saw, and answered without its lost samples.
+/// A broker on such a disk must neither acknowledge writes that the cluster never sees, nor answer without its lost samples.
 #[test]
 fn an_old_snapshot_of_a_disk_loses_nothing() {
     let steps = vec![Step::Write { age_ms: HOUR_MS }, Step::Disk(DiskFault::Snapshot)];

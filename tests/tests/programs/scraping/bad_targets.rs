@@ -66,7 +66,7 @@ fn a_thousand_hanging_targets_leave_a_live_one_its_scrapes() {
     await_series(&client, "count_over_time(m[4s]) >= 4", 1);
 }
 
-/// One target used up the series limit. Those after it had no `up`, so no alert could fire for them.
+/// One target may use up the series limit. Without `up`, no alert could fire for those after it.
 #[test]
 fn every_target_has_up_whichever_series_limit_is_reached() {
     let site = ScrapeSite::new("limited");

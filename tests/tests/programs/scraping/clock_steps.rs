@@ -1,4 +1,4 @@
-//! A wall clock that kept being set forward made every scrape overdue, so that none took place.
+//! A wall clock that keeps being set forward must not make every scrape overdue, so that none takes place.
 
 use super::support::{ScrapeSite, job, mock, respond};
 use crate::model::clock::SteppedClock;

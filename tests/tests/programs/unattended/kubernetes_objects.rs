@@ -232,7 +232,6 @@ fn a_rule_object_outlasts_a_bad_edit_and_ends_with_its_deletion() {
     assert!(cluster.rules().contains("kubernetes:ops/r"));
 }
 
-/// The rules of a ConfigMap were read only at the start.
 #[test]
 fn rule_files_are_followed_through_the_swap_of_a_config_map() {
     let cluster = MockCluster::start("kube-config-map", "");

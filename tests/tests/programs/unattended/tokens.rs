@@ -45,7 +45,7 @@ fn a_renamed_host_is_welcomed_without_a_quorum() {
     });
 }
 
-/// After its shard had moved to a broker that knew neither host, a namesake sent as the other host.
+/// The namesake's shard moves to such a broker, where it must not send as the other host.
 #[test]
 fn a_namesake_keeps_its_name_at_a_broker_that_knows_neither_host() {
     let mut site = CopySite::start("namesake", ["copies=2"; 3]);

@@ -30,7 +30,7 @@ fn received(links: &str, marked: &str, scope: Option<&str>) -> Value {
     world.texts(1).last().unwrap()["hosts"][0]["rx"].clone()
 }
 
-/// Two bonded links that received 1 MB/s each showed as 4 MB/s, since the bond was added to them.
+/// A bond shows the traffic of its links again: two that receive 1 MB/s each are 2 MB/s, not 4.
 #[test]
 fn traffic_is_counted_once() {
     let cases = [
@@ -54,7 +54,7 @@ fn marks_outside_a_watchers_scope_are_not_used() {
     assert_eq!(received("left right eth0", "left right", scope), json!(100.0));
 }
 
-/// An agent that scraped a node_exporter had that machine's traffic added to its own.
+/// The node_exporter may describe another machine, whose traffic must not be added to the agent's own.
 #[test]
 fn a_scraped_node_exporter_counts_only_for_an_agent_without_figures() {
     let section = |section: &str, source: &[(&str, &str)]| {

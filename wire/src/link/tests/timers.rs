@@ -2,8 +2,8 @@
 
 use super::*;
 
-/// Each keep-alive armed a loss timer, and its entry stayed when the acknowledgement came: the
-/// agent woke once a tick for nothing.
+/// Each keep-alive arms a loss timer. If its entry stayed after the acknowledgement, the agent would
+/// wake once a tick for nothing.
 #[test]
 fn a_timer_that_is_needed_no_more_wakes_nobody() {
     let ca = authority();

@@ -1,4 +1,4 @@
-//! Containers had 12 hex digits as their name, without a word, wherever a runtime's data was not at its default place.
+//! A container gets its name also where the runtime's data is not at its default place.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! A quadlet gets a new id at each start, so its restarts counted as 0, and `ContainerRestarting` never fired.
+//! A quadlet gets a new id at each start. Its restarts must still be counted, or `ContainerRestarting` never fires.
 
 use super::*;
 

@@ -148,7 +148,7 @@ fn every_changed_byte_is_noticed_and_a_torn_tail_is_not_damage() {
     }
 }
 
-/// A program that prints to a file through stdio had one line in every 4 KiB split into two entries.
+/// A program that prints to a file through stdio flushes every 4 KiB, usually in the middle of a line.
 #[test]
 fn a_line_that_a_writers_buffer_has_cut_stays_whole() {
     let mut rig = Rig::new("*.log");

@@ -373,8 +373,8 @@ fn match_listing(rig: &mut Rig, names: &[&str]) {
     state.match_family(&mut family).unwrap();
 }
 
-/// A restarted agent listed the directory just before logrotate ran, and found its lines in the new archive. The next
-/// listing had `app.log.1` too, which was read as a new file.
+/// A restarted agent lists the directory just before logrotate runs, and finds its lines in the new archive. The next
+/// listing has `app.log.1` too, which is not a new file.
 #[test]
 fn an_original_that_the_listing_missed_is_not_read_beside_its_archive() {
     let mut rig = Rig::new("app.log");

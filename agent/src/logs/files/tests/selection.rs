@@ -98,7 +98,7 @@ fn excluded_files_and_the_state_directory_are_not_read() {
     rig.assert_lines(0..1);
 }
 
-/// Naming a directory excluded nothing, and `DIRECTORY/**` was still searched, with warnings if it was unreadable.
+/// `DIRECTORY` and `DIRECTORY/**` both exclude it. Searching it would give warnings if it is unreadable.
 #[test]
 fn an_excluded_directory_is_not_searched() {
     let mut rig = Rig::new("**/*.log");

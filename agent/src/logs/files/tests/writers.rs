@@ -147,7 +147,7 @@ fn a_line_of_a_container_that_rotation_splits_is_joined() {
     }
 }
 
-/// A line of 20,031 bytes became entries of 16,384 and 3,647 when its writer paused for 2 s.
+/// Runtimes split a line at 16,384 bytes, and the writer may pause between the pieces.
 #[test]
 fn a_piece_of_a_container_s_line_waits_for_its_rest() {
     let (first, rest) = ("a".repeat(16_384), "b".repeat(3647));

@@ -122,7 +122,7 @@ fn starting_at_the_end_skips_only_what_is_there_at_first() {
     assert_eq!(reader.read().texts(), ["line 5", "line 6"]);
 }
 
-/// An agent that joined the journal's group only after its first start read the whole journal.
+/// An agent that joins the journal's group only after its first start must not read the whole journal.
 #[test]
 fn starting_at_the_end_holds_when_the_journal_becomes_readable_later() {
     let dir = TestDir::in_memory("journal");
@@ -159,7 +159,7 @@ fn damage_is_reported_and_the_rest_is_read() {
     assert_eq!(reader.counters.skipped_sources.value(), 1);
 }
 
-/// A message that an old journald had compressed with XZ was stored as an empty line.
+/// An old journald compresses with XZ. Such a message must not be stored as an empty line.
 #[test]
 fn a_message_compressed_with_xz_leaves_a_gap_marker() {
     let dir = TestDir::in_memory("journal");

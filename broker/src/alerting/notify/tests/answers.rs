@@ -10,7 +10,7 @@ fn send(kind: &str, keys: &str, answer: &str) -> DeliveryOutcome {
     SendFixture::new().send(kind, &keys.replace("MOCK", &service.url))
 }
 
-/// Slack's 200 counted as delivered whatever it said, even the sign-in page that a mistyped URL leads to.
+/// A mistyped Slack URL leads to a sign-in page, which also has the status 200.
 #[test]
 fn a_200_is_delivered_only_if_its_body_agrees() {
     let telegram = "api_url: MOCK, bot_token: t, chat_id: 1";
@@ -44,7 +44,7 @@ fn a_200_is_delivered_only_if_its_body_agrees() {
     assert_eq!(wrong, [""; 0]);
 }
 
-/// Discord asked for 2 s as `Retry-After: 1980`, and the channel paused for half an hour.
+/// Discord sends `Retry-After: 1980` for a wait of 2 s. Read as seconds, that is half an hour.
 #[test]
 fn discord_is_waited_for_as_long_as_it_means() {
     let limited = r#"{"retry_after":1980}"#;

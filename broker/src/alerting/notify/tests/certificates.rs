@@ -64,7 +64,7 @@ fn check(fixture: &mut SendFixture, tls: &str, refusal: &str) {
     }
 }
 
-/// Such a certificate is marked as an authority, and was refused for that even as the `ca_file`.
+/// Such a certificate is marked as an authority, which must be no reason to refuse it.
 #[test]
 fn a_self_signed_certificate_is_trusted_as_its_own_ca_file() {
     let mut fixture = mail_fixture();

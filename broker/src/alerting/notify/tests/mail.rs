@@ -126,7 +126,7 @@ fn refused_addresses_are_told_apart() {
     }
 }
 
-/// A comment in a name and an empty entry in a list passed `strobe alerts check`, and then nobody got a mail.
+/// A name may have a comment, and a list an empty entry. What passes `strobe alerts check` must also be deliverable.
 #[test]
 fn every_form_of_address_that_alertmanager_takes_is_delivered() {
     let mut fixture = mail_fixture();

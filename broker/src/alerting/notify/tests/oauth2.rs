@@ -40,7 +40,6 @@ fn assertion(fixture: &mut SendFixture, keys: &str, digest: &str) -> [Value; 2] 
         .map(|part| serde_json::from_str(&text(part).replace(&service.url, "URL")).unwrap())
 }
 
-/// The keys of this grant were unknown, and made the whole file invalid.
 #[test]
 fn an_assertion_has_the_claims_that_alertmanager_sends() {
     let mut fixture = SendFixture::new();
@@ -73,7 +72,7 @@ fn an_assertion_has_the_claims_that_alertmanager_sends() {
     assert_outcome(&outcome, Deferred, "no unencrypted RSA key");
 }
 
-/// Alertmanager lets `endpoint_params` give these two. Both were dropped.
+/// Alertmanager lets `endpoint_params` give these two.
 #[test]
 fn endpoint_params_may_give_the_grant_type_and_the_scope() {
     let service = MockService::start(&[TOKEN, OK]);

@@ -14,7 +14,7 @@ fn send(fixture: &mut SendFixture, url: &str, http_config: &str) -> DeliveryOutc
     fixture.send("webhook", &format!("url: '{url}', http_config: {{{http_config}}}"))
 }
 
-/// Plain HTTP went through CONNECT, which Squid's default rules deny for every port but 443.
+/// Squid's default rules deny CONNECT for every port but 443.
 #[test]
 fn plain_http_is_forwarded_in_absolute_form() {
     let proxy = MockService::start(&[OK]);
@@ -89,7 +89,6 @@ fn https_is_tunnelled_and_the_server_sees_nothing_meant_for_the_proxy() {
     assert!(!request.to_lowercase().contains("proxy"), "{request}");
 }
 
-/// A `socks5://` proxy made the whole file invalid.
 #[test]
 fn a_socks5_proxy_gets_the_login_and_the_name() {
     let greeting: [&[u8]; 2] = [b"\x05\x01\x00", b"\x05\x00"];

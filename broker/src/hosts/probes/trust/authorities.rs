@@ -33,7 +33,7 @@ impl TrustedAuthorities {
         Arc::clone(&SYSTEM)
     }
 
-    /// Returns the lives of the issuers in a chain that is valid at `time`.
+    /// Returns the issuers' validity periods in a chain that is valid at `time`.
     pub(super) fn verify(
         &self,
         offered: &OfferedChain<'_>,

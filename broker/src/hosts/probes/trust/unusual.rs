@@ -29,7 +29,7 @@ struct IssuerSearch<'a> {
     signatures_left: u32,
 }
 
-/// Returns the lives of the issuers, or `None` without a chain. An error is a fault of the site's own certificate.
+/// Returns the issuers' validity periods, or `None` without a chain. An error is a fault of the site's own certificate.
 pub(super) fn verify(
     offered: &OfferedChain<'_>,
     roots: &[CertificateDer<'_>],

@@ -196,7 +196,7 @@ fn refused_records_are_counted_and_marked_and_hold_up_nothing() {
     );
 }
 
-/// A flush only looked for refusals during its own wait, and called records that were lost earlier delivered.
+/// A refusal may come before the flush begins to wait.
 #[test]
 fn the_next_flush_reports_an_earlier_refusal_once() {
     let dir = tempdir().unwrap();
@@ -210,7 +210,7 @@ fn the_next_flush_reports_an_earlier_refusal_once() {
     assert_eq!(logger.flush(PATIENCE), FlushOutcome::Delivered);
 }
 
-/// The spool was empty once its damage had been skipped, so a flush called the lost records delivered.
+/// A spool is also empty once its damage has been skipped, which is no delivery.
 #[test]
 fn a_flush_reports_records_that_were_lost_in_the_spool() {
     let dir = tempdir().unwrap();
@@ -227,7 +227,7 @@ fn a_flush_reports_records_that_were_lost_in_the_spool() {
     deliver(&logger);
 }
 
-/// Runs that a full disk had sent to memory stayed there, and blocked the spool for the rest of an outage.
+/// Runs that a full disk has sent to memory must not stay there and block the spool for the rest of an outage.
 #[test]
 fn records_reach_the_spool_when_it_can_be_written_again() {
     let dir = tempdir().unwrap();
@@ -256,7 +256,7 @@ fn records_reach_the_spool_when_it_can_be_written_again() {
     assert!(texts.iter().map(|text| text.trim().parse::<u32>().unwrap()).eq(0..3000));
 }
 
-/// The feature `broker` took some of them away.
+/// The feature `broker` must not take any of them away.
 #[test]
 fn the_handles_have_the_auto_traits_with_any_features() {
     fn check<T: Send + Sync + Unpin + std::panic::UnwindSafe + std::panic::RefUnwindSafe>() {}

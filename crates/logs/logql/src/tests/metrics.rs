@@ -157,7 +157,7 @@ fn metric_queries_have_the_results_of_loki() {
     }
 }
 
-/// A day's quantile kept every value of the day, and its error advised aggregating.
+/// A quantile over a day must not keep every value of the day.
 #[test]
 fn a_quantile_needs_the_memory_of_a_window() {
     let mut cluster = TestCluster::new(2);

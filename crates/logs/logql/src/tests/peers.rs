@@ -133,8 +133,8 @@ fn a_deletion_stays_within_its_scope() {
     assert_eq!(cluster.texts(APP), ["4", "5"]);
 }
 
-/// A selector does not see a demoted label, so `!=` deleted the lines that it was meant to spare, and `=` left its
-/// lines without a word.
+/// A selector does not see a demoted label. `!=` must not delete the lines that it is meant to spare, and `=` must say
+/// that it leaves lines.
 #[test]
 fn a_deletion_by_a_demoted_label_spares_its_lines_and_warns() {
     for query in [r#"{app="a", user!="keep"}"#, r#"{app="a", user="gone"}"#] {

@@ -183,8 +183,7 @@ fn a_tail_shows_only_its_scope_in_the_form_of_loki() {
     assert_eq!(error.status(), 400);
 }
 
-/// A poll ran its pipeline over thousands of entries without reading the clock, so a slow one held a thread of the
-/// tails' pool past the timeout, and after its client had gone.
+/// Otherwise a slow pipeline would hold a thread of the tails' pool past the timeout, and after its client has gone.
 #[test]
 fn a_poll_ends_at_its_deadline_while_it_runs_the_pipeline() {
     let mut cluster = TestCluster::new(1);

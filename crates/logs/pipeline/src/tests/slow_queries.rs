@@ -1,4 +1,4 @@
-//! MySQL's slow query log was stored line by line, at the time of reading.
+//! Each query in MySQL's slow query log becomes one entry, with its own time.
 //!
 //! The files were written by the servers and with the settings in their names. Only paths and build names are changed.
 

@@ -132,7 +132,7 @@ fn a_damaged_wal_record_warns_but_a_torn_tail_does_not() {
     }
 }
 
-/// A power failure kept the later records of an unfinished commit and not its first, which was reported as a loss.
+/// A power failure can keep the later records of an unfinished commit and not its first.
 #[test]
 fn a_hole_in_an_unfinished_commit_is_no_damage() {
     for committed in [0, 1] {
@@ -160,7 +160,7 @@ fn listing_warnings(test: &TestStore, at_ns: i64) -> Vec<String> {
     snapshot.listing_warnings(&[], at_ns..at_ns + 1).unwrap()
 }
 
-/// A missing file and a damaged last record passed for a crash, and a damaged first one warned only of later times.
+/// A missing file or a damaged last record must not pass for a crash. A damaged first record must warn of its own time too.
 #[test]
 fn every_loss_of_committed_wal_records_warns_for_their_time() {
     let damages: [fn(&Path); 6] = [

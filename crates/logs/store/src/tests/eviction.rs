@@ -1,4 +1,4 @@
-//! With a rule that kept them for a year, 0 of 300 audit lines outlived a flood from another service.
+//! Lines that a rule keeps for long must outlive a flood from another service.
 
 use super::support::*;
 use crate::config::MINUTE_NS;

@@ -1,4 +1,4 @@
-//! Deletions when a broker joins a cluster. Each side's used to erase the other's lines.
+//! Deletions when a broker joins a cluster. Those of one side must not erase the other's lines.
 
 use super::support::*;
 use crate::config::HOUR_NS;

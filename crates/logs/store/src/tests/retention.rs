@@ -139,7 +139,7 @@ fn level_rule(level: &str, hours: i64) -> RetentionRule {
     RetentionRule { matchers, retention_ms: hours * 3_600_000 }
 }
 
-/// "Debug for an hour, errors for 100" did nothing.
+/// A rule such as "debug for an hour, errors for 100" depends on it.
 #[test]
 fn a_rule_tests_the_level_that_queries_show() {
     use strobe_store::{LabelMatcher, MatchOp};

@@ -1,4 +1,5 @@
-//! Range queries over series that come and go. A week of pods was refused, as each series took every step.
+//! Range queries over series that come and go. A series must cost only the steps of its own life, or a
+//! week of pods is refused.
 
 use super::churn_world::{Arrival, END, MINUTE, PodStore};
 use super::fixtures::T0;

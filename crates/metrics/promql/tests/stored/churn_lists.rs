@@ -1,4 +1,4 @@
-//! Series and labels of a time range. After a backfill, one hour listed the pods of the whole week.
+//! Series and labels of a time range. Even after a backfill, one hour must not list the pods of the whole week.
 
 use super::churn_world::{Arrival, END, HOUR, MINUTE, PodStore};
 use super::fixtures::{T0, settle};

@@ -182,7 +182,7 @@ fn ask(
     Ok(Answer { points, infos })
 }
 
-/// Windows off the minute, short ones, and most functions had no value where only rollups were left.
+/// Where only rollups are left, all functions need a value, also for short windows and those off the minute.
 #[test]
 fn no_point_is_missing_and_those_of_raw_days_are_exact() {
     let twins = Twins::new("points");
@@ -259,7 +259,7 @@ fn estimates_over_ten_rows_are_close() {
     }
 }
 
-/// Only the last value of each row was looked at, so what a counter had gained before a restart was lost.
+/// The last value of a row alone does not show what a counter gained before a restart.
 #[test]
 fn a_long_window_counts_the_resets_inside_rows_and_ends_with_the_newest_sample() {
     let twins = Twins::new("long");
@@ -287,7 +287,7 @@ fn a_spike_is_never_hidden() {
     assert!(raw.points.iter().all(|(point, wanted)| aged.points[point] >= *wanted));
 }
 
-/// With a lookback of a whole row, a pod and its successor were both counted for up to an hour.
+/// A lookback of a whole row would count both a pod and its successor for up to an hour.
 #[test]
 fn series_that_have_ended_do_not_linger_in_sums() {
     let twins = Twins::new("linger");
@@ -297,7 +297,7 @@ fn series_that_have_ended_do_not_linger_in_sums() {
     assert!(extra <= 10, "{extra} of {}", raw.points.len());
 }
 
-/// A window with a pod's first or last sample alone had the pod's rate over its whole length.
+/// A window with only a pod's first or last sample must not have the pod's rate over its whole length.
 #[test]
 fn a_series_that_begins_or_ends_adds_no_more_than_it_has_counted() {
     let twins = Twins::new("edges");
@@ -350,7 +350,7 @@ fn a_query_over_its_limit_reads_the_finest_tier_that_fits() {
     ask(&twins.raw, PromQlVersion::V3, "avg_over_time(filling[1h])", day, HOUR, &limits).unwrap();
 }
 
-/// A source with one sample in the window had no rate of its own, and so was left out of the merged series.
+/// A source with one sample in the window has no rate of its own, but adds to that of the merged series.
 #[test]
 fn a_single_sample_of_an_equal_series_counts() {
     let place = Place::new("single-sample");
@@ -379,7 +379,7 @@ fn a_single_sample_of_an_equal_series_counts() {
     }
 }
 
-/// Once the later source had ended a series, the last sample of the earlier one came back.
+/// The last sample of the earlier source must not come back.
 #[test]
 fn a_series_that_its_later_source_has_ended_stays_ended() {
     let place = Place::new("ended-later");
@@ -401,7 +401,7 @@ fn a_series_that_its_later_source_has_ended_stays_ended() {
     }
 }
 
-/// Only the rollups of the first source were shown, so the history of a reinstalled host ended or began there.
+/// A reinstalled host is a second source, and its history must span both.
 #[test]
 fn rollups_of_two_sources_with_the_same_labels_are_joined() {
     let place = Place::new("reinstalled");

@@ -110,7 +110,6 @@ fn assert_alike(one: &Fed, other: &Fed, until_ms: i64) {
     }
 }
 
-/// A broker that left took its history along: everything it alone had was gone from all answers.
 #[test]
 fn what_is_handed_over_is_answered_as_if_it_had_always_been_here() {
     let [from, to, all] = ["from", "to", "all"].map(|name| Place::new(&format!("given-{name}")));

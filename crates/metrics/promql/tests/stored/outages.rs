@@ -1,4 +1,4 @@
-//! Availability from hourly rollups. An outage that began and ended within one hour did not count at all.
+//! Availability from hourly rollups. An outage counts even if it begins and ends within one hour.
 
 use super::churn_world::{HOUR, MINUTE};
 use super::fixtures::{Place, T0, settle};
@@ -51,7 +51,7 @@ fn downtime_is_within_5_percent_on_hours() {
     }
 }
 
-/// The last sample of a series that had ended counted for two intervals.
+/// The last sample of a series that has ended must not count for two intervals.
 #[test]
 fn a_target_that_ends_while_it_is_down_adds_no_downtime() {
     let place = Place::new("outages-ended");

@@ -98,7 +98,8 @@ fn config(place: &Place) -> StoreConfig {
     StoreConfig { raw_retention_ms: 2 * HOUR, minute_retention_ms: 2 * DAY, ..place.config() }
 }
 
-/// `last` rows stood in for samples: avg_over_time was the mean of lasts, count_over_time of minutes.
+/// `last` rows cannot stand in for samples: `avg_over_time` would be the mean of lasts, and
+/// `count_over_time` would count minutes.
 #[test]
 fn windows_behind_the_raw_samples_are_exact() {
     let place = Place::new("windows");
@@ -139,7 +140,7 @@ fn windows_behind_the_raw_samples_are_exact() {
     }
 }
 
-/// A rollup was final: what a spool replayed later was in no answer once raw samples were gone.
+/// A spool may replay rows after their time is rolled up. They must be in answers once the raw samples are gone.
 #[test]
 fn late_rows_are_in_the_rollups() {
     let place = Place::new("late");
@@ -160,8 +161,7 @@ fn late_rows_are_in_the_rollups() {
     world.check_windows(START + 6 * HOUR, 360);
 }
 
-/// A segment of nothing but late rows was older than the horizon, and its time was rolled up: it was
-/// removed at once, and its rows were in no rollup.
+/// Such a segment can be older than the horizon, in a time that is rolled up already, although its rows are in no rollup.
 #[test]
 fn a_segment_of_late_rows_waits_for_its_rollup() {
     let place = Place::new("late-alone");
@@ -176,8 +176,7 @@ fn a_segment_of_late_rows_waits_for_its_rollup() {
     world.check_windows(START + HOUR, 60);
 }
 
-/// A rollup's row stands behind its samples: a section whose last sample lay in the oldest minute was
-/// older than everything stored, and was forgotten.
+/// A rollup's row is dated after its samples, so such a section looks older than everything stored.
 #[test]
 fn a_section_within_the_oldest_minute_is_remembered() {
     let place = Place::new("oldest");
@@ -227,8 +226,7 @@ fn raw_samples_answer_where_their_minutes_have_expired_first() {
     world.check("count_over_time(avg_over_time(node_1[10m])[95h:1h])", START + 4 * DAY, 96.0);
 }
 
-/// A sample of a year ago had every hour since rolled up, one after another and each into a file of its
-/// own, before anything else was.
+/// A sample of a year ago must not have every hour since rolled up into a file of its own, while all else waits.
 #[test]
 fn history_that_is_brought_along_is_rolled_up_at_once() {
     let place = Place::new("history");
@@ -260,8 +258,8 @@ fn history_that_is_brought_along_is_rolled_up_at_once() {
     assert_eq!(ask("sum_over_time(sparse[6h])"), Some(12.0));
 }
 
-/// Series of one scrape share a section. It was taken for an agent's whose frames are incomplete, so every
-/// sample stayed in the rollups.
+/// Series of one scrape share a section. It must not pass for an agent's with incomplete frames, whose
+/// samples all stay in the rollups.
 #[test]
 fn remote_series_that_share_their_times_are_downsampled() {
     let place = Place::new("shared-times");

@@ -97,8 +97,7 @@ fn a_window_that_is_too_large_for_one_round_is_read_in_several() {
     assert!(world.engine.standing_bytes() < 32 << 10);
 }
 
-/// A seal moved the older sample into a new section. The newer one stayed staged, outside that section's time
-/// span, and an instant query did not find it.
+/// A seal moves the older sample into a new section. The newer one stays staged, outside that section's time span.
 #[test]
 fn a_pushed_sample_behind_a_seal_is_found() {
     let mut world = TwoStores::new("behind", 1);

@@ -195,7 +195,7 @@ fn an_outage_is_one_alert_while_its_reason_changes_and_ends_with_it() {
     assert_eq!(rules[0].firings[0].labels.value("team"), "shop");
 }
 
-/// A file system with many reserved blocks was called full while `df` and the fleet page said 25 %.
+/// Reserved blocks must not make a file system look fuller than `df` and the fleet page say.
 #[test]
 fn a_file_system_is_as_full_as_df_says() {
     let mut store = TestStore::new("reserved", 30 * DAY_MS);
@@ -326,7 +326,7 @@ fn the_safeguards_are_default_rules_and_can_be_left_out() {
     assert_eq!(names(&["BrokerDiskFull".to_owned()]), SAFEGUARDS[1..]);
 }
 
-/// A host was off for 25 minutes, and came back with its root read-only.
+/// A host is off for 25 minutes, and comes back with its root read-only.
 #[test]
 fn a_mount_that_returns_read_only_is_noticed() {
     let mut store = TestStore::new("returns", 30 * DAY_MS);

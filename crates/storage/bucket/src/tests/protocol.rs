@@ -108,7 +108,7 @@ fn with_web_identity(
     mock.target_with(&format!("AWS_WEB_IDENTITY_TOKEN_FILE={}/token", dir.display()), false)
 }
 
-/// Renewed keys made the denial look like an outage, which stopped all uploads.
+/// A denial that looked like an outage would stop all uploads.
 #[test]
 fn a_denial_stays_one_although_each_renewal_gives_other_keys() {
     let (mock, dir) = (MockS3::start(), TestDir::new("denied"));

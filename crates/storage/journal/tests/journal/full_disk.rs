@@ -1,8 +1,7 @@
 //! A disk that fills up, for real: a small tmpfs in a mount namespace of its own.
 //!
-//! Once a commit of a full disk was acknowledged and not there. By io_uring, a write that is cut short
-//! leaves the file's position where it was; the rest of the record then went over its own beginning, for
-//! which there was room, and was called a success.
+//! A commit that is acknowledged must be on the disk. With io_uring, a short write leaves the file's position where it
+//! was. The rest of the record must not go over its own beginning, where there is room and the write would succeed.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on says where")]
 

@@ -250,7 +250,7 @@ mod tests {
     use super::CacheAdmission::{AtOnce, WhenPopular};
     use super::*;
 
-    /// Groups that the default rules had read once stayed in the cache: 1 kB a host after twelve minutes.
+    /// Caching every group that the default rules read once would cost memory for each host.
     #[test]
     fn a_group_that_rules_read_is_cached_only_if_many_do() {
         let cache = BlockCache::new(64 << 20);
@@ -267,7 +267,7 @@ mod tests {
         assert_eq!(cached.last(), Some(&10_000));
     }
 
-    /// A fleet's half hour that does not fit, asked for every few seconds: nothing was ever found.
+    /// A repeated query that is larger than the cache must not evict each block just before it needs it again.
     #[test]
     fn a_question_larger_than_this_finds_what_fits() {
         let pieces = BlockCache::new(256 << 10);

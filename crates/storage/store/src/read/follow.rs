@@ -187,7 +187,7 @@ mod tests {
     use strobe_wire::ids::HostId;
     use strobe_wire::schema::Labels;
 
-    /// Each selector of each rule kept an entry for every host: 2 kB a host for the default rules.
+    /// An entry for every host in each selector of each rule would cost 2 kB a host for the default rules.
     #[test]
     fn a_host_that_does_not_match_costs_nothing_and_is_found_when_it_does() {
         let place = Place::new("follow");

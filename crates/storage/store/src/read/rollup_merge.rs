@@ -361,7 +361,7 @@ const USUAL_CELLS: usize = 60;
 mod tests {
     use super::*;
 
-    /// A request that went to two brokers of a cluster counted twice in the rollups.
+    /// One request may reach two brokers of a cluster.
     #[test]
     fn identical_rows_of_two_stores_count_once() {
         let store = |times: [i64; 2]| {

@@ -150,7 +150,6 @@ mod tests {
         store.shared.segments().iter().find(|it| it.step_ms == 0).unwrap().path.clone()
     }
 
-    /// Queries gave empty answers, and a check found nothing.
     #[test]
     fn a_missing_segment_warns_for_its_time_until_it_is_back() {
         let place = Place::new("missing-segment");

@@ -35,7 +35,7 @@ fn replace_pods_daily(writer: &mut StoreWriter, days: std::ops::Range<i64>) {
     }
 }
 
-/// Every pod that had ever sent a sample stayed in three maps, and every query looked at it.
+/// Otherwise every pod that has ever sent a sample would cost memory, and time in every query.
 #[test]
 fn sources_without_samples_are_forgotten() {
     let place = Place::new("expired-sources");
@@ -86,8 +86,8 @@ fn a_source_whose_row_awaits_its_commit_is_not_forgotten() {
     assert_eq!(dump(&store).iter().filter(|(labels, _)| is_of_host(labels)).count(), 2);
 }
 
-/// The size limit removed the raw samples and minutes of an import while its hours were being written. With no
-/// segment left, the store forgot the series, and every query was empty until a restart.
+/// The size limit may remove the raw samples and minutes of an import while its hours are being written. No segment
+/// then has the series.
 #[test]
 fn a_running_rollup_keeps_its_series_known() {
     let place = Place::new("expired-under-rollup");
@@ -121,7 +121,7 @@ fn a_running_rollup_keeps_its_series_known() {
     assert_eq!(clocked.total(T0 - DAY_MS), SampleTotal::ones(920));
 }
 
-/// Groups left the cache only when it was full. A week of a few queries an hour filled it with dead blocks.
+/// If groups left only a full cache, a few queries an hour would fill it with dead blocks.
 #[test]
 fn groups_that_nobody_reads_leave_the_cache() {
     let place = Place::new("expired-groups");

@@ -5,7 +5,7 @@ use super::{LIMITS, Place, T0};
 use crate::*;
 use strobe_wire::schema::Labels;
 
-/// The story: two brokers had samples of one series in one hour, and `last_over_time` gave the earlier one's.
+/// Two brokers have samples of one series in one hour, and `last_over_time` must give the later one.
 #[test]
 fn the_latest_sample_wins_among_brokers() {
     for (here_ms, there_ms) in [(1, 2), (2, 1)] {

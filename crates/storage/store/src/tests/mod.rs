@@ -228,7 +228,7 @@ fn sealing_and_the_size_cap_go_on_when_the_clock_is_set_back() {
     assert!(0 < counts.segments_capped, "{counts:?}");
 }
 
-/// The time of the correction counted as that of a seal, so older rows stayed in the head until the next one.
+/// The time of the correction must not count as that of a seal, or older rows stay in the head until the next one.
 #[test]
 fn rows_are_sealed_at_once_after_the_clock_is_set_back() {
     let place = Place::new("clock-back-seal");

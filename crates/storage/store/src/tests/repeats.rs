@@ -6,8 +6,8 @@ use crate::find_repeated_rollups;
 use std::fs;
 use std::path::Path;
 
-/// The story: 200 samples, 20 days old, summed up to 200, 400 and 600 after restarts. Their segment had expired
-/// at once, and with it the only record that their WAL file was sealed.
+/// A segment of old samples expires at once. The record that their WAL file is sealed must outlive it,
+/// or each restart counts them again.
 #[test]
 fn restarts_do_not_replay_rows_whose_segment_has_expired() {
     for first_ms in [IN_MINUTES_MS, IN_HOURS_MS] {
@@ -65,8 +65,8 @@ fn a_new_wal_is_replayed_whole() {
     assert_eq!(open.total(IN_MINUTES_MS - DAY_MS), SampleTotal::ones(201));
 }
 
-/// The story: a backup left out the files without an extension, among them the one that says from when raw
-/// samples are complete. The restored store took one value a minute for all samples.
+/// A backup needs the file that says from when raw samples are complete, which has no extension. Without it, the
+/// restored store takes one value a minute for all samples.
 #[test]
 fn a_backup_has_the_same_totals_whenever_it_is_restored() {
     for first_ms in [T0 - HOUR_MS, IN_MINUTES_MS, IN_HOURS_MS] {
@@ -85,8 +85,8 @@ fn a_backup_has_the_same_totals_whenever_it_is_restored() {
     }
 }
 
-/// The story: the backup of an idle store had no WAL file, so the restored store numbered its files from 1 again.
-/// Its segments claimed to cover those, and the next start skipped acknowledged samples.
+/// The backup of an idle store has no WAL file. If the restored store numbered its files from 1 again, its segments
+/// would claim to cover them, and the next start would skip acknowledged samples.
 #[test]
 fn samples_written_after_a_restore_survive_a_restart() {
     let (place, backup) = (Place::new("renumber-original"), Place::new("renumber-backup"));
@@ -149,7 +149,7 @@ fn a_lost_horizon_follows_from_the_rollups() {
     }
 }
 
-/// The story: an import that was run twice doubled every sum, as the first one's raw samples were gone.
+/// An import may be run again after the raw samples of the first run are gone.
 #[test]
 fn samples_that_are_written_again_count_once() {
     // Other neighbours put a series into another section, which has a rollup of its own.
@@ -171,8 +171,7 @@ fn samples_that_are_written_again_count_once() {
     }
 }
 
-/// The story: a late sample made its hour's minutes be written again, with the earlier samples in them. All of
-/// these were then added to the hours, which had the earlier ones already.
+/// A late sample has its hour's minutes written again with the earlier samples in them, which the hours have already.
 #[test]
 fn a_late_sample_adds_only_itself_to_the_hours() {
     let place = Place::new("repeat-hours");
@@ -206,7 +205,7 @@ fn samples_that_were_handed_over_count_once_when_they_are_written_again() {
     assert_eq!(staying.total(IN_MINUTES_MS - DAY_MS), SampleTotal::ones(200));
 }
 
-/// The story: a broker handed late rows over without a rollup of them, and they expired at its successor.
+/// Without a rollup, they would expire at the successor and leave nothing.
 #[test]
 fn late_samples_are_rolled_up_before_a_handover() {
     let (there, here) = (Place::new("late-leaving"), Place::new("late-staying"));
@@ -222,7 +221,6 @@ fn late_samples_are_rolled_up_before_a_handover() {
     assert_eq!(staying.total(IN_HOURS_MS - DAY_MS), SampleTotal::ones(200));
 }
 
-/// The story: each window without samples left an empty file until the next start.
 #[test]
 fn a_job_without_output_leaves_no_file() {
     let place = Place::new("repeat-empty");

@@ -1,4 +1,4 @@
-//! After a backfill of 30 days into a store of 16 MiB, 4 of 86,400 samples remained, and no rollup.
+//! A backfill that is larger than the store's size limit must be thinned to rollups, and not be lost.
 
 use super::totals::{ClockedStore, DAY_MS, HOUR_MS};
 use crate::test_fixtures::{ALL, LIMITS, Place, T0, dump};
@@ -201,7 +201,7 @@ fn check_backfills(order: &[i64], steps: &[(i64, bool)], bytes_max: u64) {
     assert!(clocked.store.counts().segment_bytes <= bytes_max, "{:?}", level_bytes(&clocked.store));
 }
 
-/// A trim took minutes on which a later backfill had built, and the hours counted 20 samples twice.
+/// A trim may take minutes on which a later backfill has built.
 #[test]
 fn an_hour_that_two_backfills_share_counts_once_while_it_is_trimmed() {
     let mut steps = [(0, false); 6];

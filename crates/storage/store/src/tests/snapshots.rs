@@ -7,8 +7,7 @@ use super::{LIMITS, Place, T0, dump};
 use crate::*;
 use std::collections::BTreeSet;
 
-/// The story: `count(metric)` was too low in one answer of ten. A selection had noted that a series was in no
-/// section yet, and a seal moved its samples into one before the scan.
+/// A selection notes that a series is in no section yet, and a seal moves its samples into one before the scan.
 #[test]
 fn a_seal_between_selection_and_scan_hides_nothing() {
     // With a neighbour at other times the samples keep their own times, and otherwise become rows.
@@ -60,7 +59,7 @@ fn a_seal_in_the_middle_of_a_rules_round_hides_nothing() {
     assert_eq!(found, scrapes(T0, 3));
 }
 
-/// The story: a query chose raw samples, these expired before its scan, and it counted one sample a minute.
+/// A query chooses raw samples, and these expire before its scan. It must not count one sample a minute.
 #[test]
 fn expiry_between_plan_and_scan_changes_nothing() {
     // The samples are in the head, in a raw segment, or in minutes when the query begins.
@@ -80,8 +79,7 @@ fn expiry_between_plan_and_scan_changes_nothing() {
     }
 }
 
-/// The story: a sample older than the raw retention was acknowledged, and then missing for up to an hour, or for
-/// a day where only hours are kept.
+/// A sample older than the raw retention must be found from its acknowledgement on, not only after the next rollup.
 #[test]
 fn late_samples_count_once_at_every_stage() {
     for first_ms in [T0 - 20 * DAY_MS + 1, T0 - 100 * DAY_MS + 1] {
@@ -119,7 +117,7 @@ fn a_late_sample_stays_visible_when_it_is_sealed() {
     }
 }
 
-/// The story: after a restart, adopted minutes that were newer than all of the store's own passed for raw samples.
+/// Adopted minutes that are newer than all of the store's own must not pass for raw samples.
 #[test]
 fn adopted_rollups_are_read_as_such_right_after_a_restart() {
     let (there, here) = (Place::new("snapshot-leaving"), Place::new("snapshot-staying"));
@@ -174,7 +172,7 @@ fn a_leaving_broker_still_answers_with_raw_samples_and_warns_of_rollups() {
     assert_eq!(open.total(T0 - 40 * DAY_MS), SampleTotal::ones(2));
 }
 
-/// The story: a page's cursor is an index into the source's series, and a fold between two pages reordered them.
+/// A page's cursor is an index into the source's series, so their order must hold through a fold.
 #[test]
 fn a_fold_between_two_pages_leaves_out_no_series() {
     let place = Place::new("snapshot-pages");

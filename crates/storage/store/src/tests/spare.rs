@@ -165,7 +165,7 @@ fn minutes_that_save_no_space_are_dropped_and_made_again_before_raw_samples_go()
     );
 }
 
-/// The start of the minutes was taken for that of the raw samples, and older backfill was then read from hours.
+/// The start of the minutes is not that of the raw samples. Taking it for that would read older backfill from hours.
 #[test]
 fn a_restart_after_minutes_were_made_again_finds_no_raw_sample_missing() {
     let place = Place::new("spare-restart");
@@ -180,7 +180,7 @@ fn a_restart_after_minutes_were_made_again_finds_no_raw_sample_missing() {
     assert!(!open(&place, now_ms).store.raw_history().unwrap().has_expired);
 }
 
-/// All spare files went at once, although the first made room for the minutes of the others.
+/// Removing the first spare file may make room for the minutes of the others.
 #[test]
 fn a_tight_disk_loses_no_more_minutes_than_it_must() {
     let place = Place::new("spare-tight");
@@ -280,7 +280,7 @@ fn minutes_are_made_again_on_both_sides_of_a_handover() {
     assert_same_rollups(&to.store, &reference(&places[2], |it| run(it, 6, SLOW_MS)));
 }
 
-/// A window that starts before the minutes reads hours to its end, and found only the last of them.
+/// A window that starts before the minutes reads hours to its end, so it needs all of them.
 #[test]
 fn hours_stay_as_long_as_any_finer_level() {
     let place = Place::new("spare-hours");

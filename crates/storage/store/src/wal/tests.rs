@@ -7,8 +7,7 @@ use std::io::ErrorKind;
 use std::path::Path;
 use strobe_journal::disk::{CallOutcome, DiskCall, watch};
 
-/// A day of a large fleet stood in one WAL file; now a file is closed when it is full and removed
-/// when its rows are sealed.
+/// A file is closed when it is full, so that none holds a day of a large fleet.
 #[test]
 fn wal_files_are_bounded_and_go_when_their_rows_are_sealed() {
     let place = Place::new("rotate");
@@ -82,8 +81,8 @@ fn a_seal_that_fails_leaves_nothing_behind() {
     assert!(files(&place.0.join("segments"), "part").is_empty());
 }
 
-/// What is removed is written down before. On a disk that was full to the last byte that was refused, and with it
-/// the removal, which alone could have made room.
+/// A removal is recorded first. On a disk that is full to the last byte that fails, and must not stop the removal,
+/// which alone can make room.
 #[test]
 fn a_disk_that_is_full_lets_go_of_what_is_too_much() {
     let place = Place::new("full-cap");
@@ -104,8 +103,8 @@ fn a_disk_that_is_full_lets_go_of_what_is_too_much() {
     assert!(segments.join("horizon").is_file(), "what is gone is written down all the same");
 }
 
-/// The disk stayed full after a removal, and the broker was killed. It then looked for raw samples where only
-/// minutes were left, and answered without them.
+/// The disk stays full after a removal, and the broker is killed. It must not then look for raw samples
+/// where only minutes are left.
 #[test]
 fn what_was_removed_from_a_full_disk_is_known_after_a_restart() {
     let place = Place::new("full-horizon");
@@ -126,8 +125,8 @@ fn what_was_removed_from_a_full_disk_is_known_after_a_restart() {
     assert_eq!(place.open().0.whole_from(), horizon);
 }
 
-/// The directory's sync failed behind the rename: the segment had its name, its rows were sealed
-/// anew into another, and a restart found both.
+/// The directory's sync fails after the rename, so the segment has its name. If its rows are sealed into another, a
+/// restart must not find both.
 #[test]
 fn a_segment_whose_name_is_not_safe_is_sealed_once() {
     let place = Place::new("name");
@@ -168,7 +167,7 @@ fn a_segment_without_a_byte_is_named() {
     assert!(is_named(&place.open().2.damage));
 }
 
-/// Of 10,000 hosts each file's index is megabytes: 128 of them were hundreds.
+/// With 10,000 hosts each file's index takes megabytes, so a bound on their number is not enough.
 #[test]
 fn indexes_in_memory_are_bounded_by_bytes() {
     let place = Place::new("indexes");
@@ -188,7 +187,7 @@ fn indexes_in_memory_are_bounded_by_bytes() {
     assert_eq!(dump(&store), wanted);
 }
 
-/// One damaged frame in a lost broker's log in Redis failed the whole import, at every attempt.
+/// A lost broker's log in Redis keeps its damage, so an import that failed on it would fail at every attempt.
 #[test]
 fn an_import_reports_a_damaged_frame_and_stores_the_others() {
     let place = Place::new("import-damaged");
@@ -236,7 +235,7 @@ fn a_damaged_record_costs_the_rows_up_to_the_next_whole_one_and_is_reported() {
     }
 }
 
-/// The agent sent the row again, and that was acknowledged as a duplicate.
+/// The agent sends the row again, and that must not be taken for a duplicate.
 #[test]
 fn a_row_whose_schema_is_torn_does_not_count_as_stored() {
     let place = Place::new("torn-schema");

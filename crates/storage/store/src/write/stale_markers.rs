@@ -352,7 +352,7 @@ mod tests {
         writer.commit(T0).unwrap();
     }
 
-    /// What a dead host had told last was answered for five minutes more.
+    /// Otherwise queries would return a dead host's last values for five more minutes.
     #[test]
     fn a_silent_host_has_ended_once_and_after_a_restart() {
         let place = Place::new("silence");
@@ -389,7 +389,7 @@ mod tests {
         assert_eq!(samples(&store, "node_0"), row, "from a segment");
     }
 
-    /// A disk that was pulled out was there for five minutes more.
+    /// A disk that is pulled out must not stay in answers for five more minutes.
     #[test]
     fn what_other_columns_do_not_have_has_ended() {
         let place = Place::new("columns");
@@ -410,7 +410,8 @@ mod tests {
         assert_eq!(samples(&store, "node_1").split_off(4), [(6_999, STALE)], "none is left");
     }
 
-    /// After an outage the newest rows come first. A device that had gone meanwhile stayed until they began.
+    /// After an outage the newest rows come first. A device that has gone meanwhile must end when it
+    /// went, not where those rows begin.
     #[test]
     fn a_spooled_row_without_values_ends_its_section_in_the_past() {
         let place = Place::new("spooled-end");
@@ -429,7 +430,7 @@ mod tests {
         assert_eq!(samples(&store, "node_1").last(), Some(&(60_000, 7)));
     }
 
-    /// What had come and gone during an outage stayed for five minutes, or until the outage ended.
+    /// What comes and goes during an outage must end at its own time, not five minutes later or with the outage.
     #[test]
     fn spooled_rows_end_each_other_and_end_with_their_boot() {
         let place = Place::new("spooled-boots");
@@ -522,7 +523,7 @@ mod tests {
         assert_eq!(samples(&store, "node_0"), [(8_999, STALE)]);
     }
 
-    /// A process that died had its last values until others were chosen.
+    /// A process that has died must not keep its last values until others are chosen.
     #[test]
     fn a_process_without_a_value_has_ended() {
         let place = Place::new("process");

@@ -10,7 +10,7 @@ fn start(name: &str, config: &str, env: &[(&str, &str)]) -> TestStrobe {
     TestStrobe::start_with(name, &StrobeSetup { config, env, ..StrobeSetup::default() })
 }
 
-/// Authentik sends `email_verified: false` for everyone, who were then told that their name was taken.
+/// Authentik sends `email_verified: false` for everyone. They must not be told that their name is taken.
 #[test]
 fn an_unverified_address_is_refused_with_the_settings_that_help() {
     let provider = MockProvider::start(None);
@@ -57,7 +57,7 @@ fn the_secret_is_sent_by_the_configured_method() {
     }
 }
 
-/// `HTTP_PROXY` and `ALL_PROXY` were used for https:// too.
+/// `HTTP_PROXY` and `ALL_PROXY` do not apply to https://.
 #[test]
 fn the_provider_is_reached_through_https_proxy() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();

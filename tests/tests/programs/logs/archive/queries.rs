@@ -85,7 +85,7 @@ fn expired_lines_are_read_from_the_archive_within_the_requesters_rights() {
     assert!(strobe.broker.terminate());
 }
 
-/// Every query used to wait for most of its time, until the writer gave up minutes later.
+/// The writer takes minutes to give up, and later queries must not each wait meanwhile.
 #[test]
 fn only_the_first_query_waits_for_a_database_that_hangs() {
     let database = MariaDb::start("hang");
@@ -194,7 +194,7 @@ fn lines_that_a_rule_has_removed_stay_readable_without_the_rule() {
     assert_eq!(count(http, SHOP), 0, "they came from the archive");
 }
 
-/// Only the database used to know what a broker had removed, and it cannot learn that during an outage.
+/// The database cannot learn during an outage what a broker has removed, so the broker has to remember it.
 #[test]
 fn lines_that_were_removed_during_an_outage_stay_readable() {
     let mut database = MariaDb::start("removed");

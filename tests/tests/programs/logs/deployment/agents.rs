@@ -85,7 +85,7 @@ fn a_new_host_is_selected_by_the_labels_that_the_same_version_gives_it() {
     assert_eq!(redactions(&server, WEB, 1), [true]);
 }
 
-/// After the restart, the changed line was stored whole, beside its beginning.
+/// A pipeline that changes the line must not make it be stored whole, beside its beginning.
 #[test]
 fn the_beginning_of_a_line_is_not_stored_again_after_a_restart() {
     let folder = Folder::new("pipelines-halves");

@@ -10,7 +10,7 @@ use std::time::Duration;
 use strobe_log::{FlushOutcome, Level, Logger};
 use strobe_tests::{Folder, reserve_address, run, wait};
 
-/// Queries answered without a warning from the part of the lines that had been recovered so far.
+/// Until then, an answer has only the lines that have been recovered so far.
 #[test]
 fn queries_warn_until_the_lines_of_their_time_are_recovered() {
     let folder = Folder::new("log-copy-warning");

@@ -406,6 +406,6 @@ impl RowReader<'_> {
     }
 }
 
-/// These two are no number's format.
+/// Sentinels, not format codes.
 const BY_OUTCOME: u64 = 0xffff;
 const BY_METADATA: u64 = 0xfffe;

@@ -32,7 +32,7 @@ pub(super) struct TemplateShapes {
 #[derive(Debug, Default)]
 pub(super) struct TemplateShape {
     pub role: u8,
-    /// Those of metadata are names and values in turn.
+    /// In metadata, names and values alternate.
     pub parts: Vec<ShapePart>,
     /// What tells the classes of its lines apart.
     pub distinctions: Vec<ClassDistinction>,

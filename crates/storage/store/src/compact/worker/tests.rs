@@ -88,7 +88,7 @@ fn rows_that_come_beside_a_sealing_thread_are_stored_once() {
     assert_eq!(raw.map(|file| file.samples).sum::<u64>(), ROWS * HOSTS * 2);
 }
 
-/// A step took 16 sections however small they were, so rollups fell behind hosts whose containers come and go.
+/// A fixed number of sections a step would let rollups fall behind hosts whose containers come and go.
 #[test]
 fn a_step_rolls_up_many_short_lived_sections() {
     let place = Place::new("worker-small-sections");

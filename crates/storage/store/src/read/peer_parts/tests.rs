@@ -150,8 +150,7 @@ fn assert_same(found: &[(String, Vec<String>)], wanted: &[(String, Vec<String>)]
     }
 }
 
-/// Broker A was killed before its acknowledgement came back: the agent sent the rows again, B took them in too,
-/// and `count_over_time` over rollups said 70 samples a minute.
+/// A broker is killed before its acknowledgement arrives, so the agent sends the same rows to another.
 #[test]
 fn a_row_that_two_stores_took_in_counts_once_in_rollups() {
     let places = ["a", "b", "all"].map(|name| Place::new(&format!("elsewhere-twice-{name}")));

@@ -3,7 +3,7 @@
 use crate::OpenedStore;
 use crate::test_fixtures::{HOST, Place, T0, write};
 
-/// Young blocks lie in a file beside the memory: where nothing else was left, a broker left with them.
+/// Young blocks lie in a file beside the memory. They must be sealed before a broker leaves, even if nothing else is left.
 #[test]
 fn rows_are_sealed_wherever_they_wait() {
     let place = Place::new("waiting");

@@ -52,8 +52,8 @@ fn sections(store: &Store) -> Vec<(String, usize)> {
     state.sections.values().map(|s| (s.schema.section().to_owned(), s.schema.width())).collect()
 }
 
-/// Ten minutes of a target of 40 series at 15 s, sealed: one block with one time column, a tenth of
-/// what times of their own took (2.5 bytes a sample for this).
+/// Ten minutes of a target of 40 series at 15 s, sealed: one block with one time column, a tenth of what times of their
+/// own would take (2.5 bytes a sample for this).
 #[test]
 fn series_of_one_scrape_share_their_times() {
     let place = Place::new("scrape");
@@ -101,7 +101,7 @@ fn a_row_that_comes_in_two_parts_is_one() {
     assert_eq!(found(&store), wanted(&all));
 }
 
-/// A fold that met one shard a scrape ahead of the others split the section, and so its schema, by shard.
+/// A fold may find one shard a scrape ahead of the others. That must not split the section, and so its schema, by shard.
 #[test]
 fn shards_that_take_turns_to_lead_fill_one_section() {
     let place = Place::new("shards");
@@ -159,8 +159,8 @@ proptest! {
     }
 }
 
-/// Copied history comes one series after the other, each at its own times. What had found no company was looked
-/// at again for every eight samples more: 1, 2 and 4 million took 3, 15 and 74 s to be read at a start.
+/// Copied history comes one series after the other, each at its own times. Examining such series again every few
+/// samples would make a start take quadratic time.
 #[test]
 fn series_without_company_are_looked_at_in_proportion() {
     let spill = SpillFile::new("/nonexistent/young".into());
@@ -287,7 +287,7 @@ proptest! {
     }
 }
 
-/// Such a series could not be read, and no seal succeeded any more.
+/// Such a series must be readable, and must not make seals fail.
 #[test]
 fn a_series_may_have_more_unsealed_samples_than_a_block_has_rows() {
     let count = i64::try_from(crate::block::ROWS_MAX).unwrap() + 1000;
@@ -314,7 +314,7 @@ fn a_series_may_have_more_unsealed_samples_than_a_block_has_rows() {
     }
 }
 
-/// A second value was returned until the next seal, and the first one after it.
+/// The answer is the same before and after a seal.
 #[test]
 fn the_first_value_of_a_time_is_returned_wherever_it_is() {
     for is_sealed in [false, true] {

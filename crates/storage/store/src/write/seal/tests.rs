@@ -8,10 +8,8 @@ use std::sync::Arc;
 use strobe_wire::ids::HostId;
 use strobe_wire::schema::Labels;
 
-/// The story: a seal under memory pressure, which has no cut in time, took eight hosts a tick; rows
-/// that came meanwhile for hosts it had not reached went into the segment too, though their WAL
-/// file was not one that the segment covers. After a restart they came from the WAL once more: of
-/// 336 million samples of 10,000 hosts, 371 million were stored.
+/// A seal under memory pressure has no cut in time, and takes a few hosts a tick. Rows that come meanwhile are in a WAL
+/// file that the segment does not cover. If they went into the segment too, a restart would store them twice.
 #[test]
 fn what_comes_while_a_seal_runs_is_sealed_once() {
     let place = Place::new("seal-once");
@@ -43,8 +41,8 @@ fn what_comes_while_a_seal_runs_is_sealed_once() {
     assert_eq!(raw.map(|file| file.samples).sum::<u64>(), STEPS * u64::from(HOSTS) * 3);
 }
 
-/// The story: a minute after a seal had begun, all of 10,000 hosts had a minute of rows. They were encoded in
-/// one commit, for which acknowledgements waited 1.5 s.
+/// A minute after a seal begins, all hosts have a minute of rows. Encoding those of 10,000 hosts in one commit holds
+/// acknowledgements for 1.5 s.
 #[test]
 fn a_seal_does_not_make_a_fleets_young_blocks_fall_due_together() {
     let place = Place::new("seal-spread");
@@ -71,8 +69,7 @@ fn a_seal_does_not_make_a_fleets_young_blocks_fall_due_together() {
     assert!((4..=24).contains(&most_in_a_second), "{most_in_a_second}");
 }
 
-/// The story: after a start, 5,000 hosts each kept 45 rows before any was encoded. That passed `head_max`, and
-/// they were sealed early.
+/// If 5,000 hosts each kept 45 rows before any is encoded, they would pass `head_max` and be sealed early.
 #[test]
 fn a_fleets_rows_do_not_pile_up_after_a_start() {
     let place = Place::new("start-peak");
