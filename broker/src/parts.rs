@@ -8,8 +8,8 @@ use crate::settings::live::LiveSettings;
 use crate::storage::bucket::BucketService;
 use crate::storage::copy_gate::CopyGate;
 use crate::storage::registry::HostRegistry;
+use crate::system::broker_health::BrokerHealth;
 use crate::system::query_memory::QueryMemoryPool;
-use crate::system::soundness::Soundness;
 use crate::system::threads::BrokerThreads;
 use mio::Waker;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ pub(crate) struct BrokerParts {
     pub(crate) peers: PeerClient,
     pub(crate) gate: Arc<FeatureGate>,
     pub(crate) copy_gate: Arc<CopyGate>,
-    pub(crate) soundness: Soundness,
+    pub(crate) health: BrokerHealth,
     pub(crate) bucket: Option<Arc<BucketService>>,
     /// Wakes the network loop.
     pub(crate) waker: Arc<Waker>,

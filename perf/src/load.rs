@@ -12,13 +12,13 @@
 //! when its tick was *due* is kept separately ([`LoadStats::late_us`]), to show a generator that falls
 //! behind.
 
-mod patience;
+mod liveness;
 
 use crate::gaps::AckGaps;
 use crate::rows::{self, HostModel, HostValues};
 use bytes::Bytes;
 use hdrhistogram::Histogram;
-use patience::{DIAL_MAX, SPREAD_MAX};
+use liveness::{DIAL_MAX, SPREAD_MAX};
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::Arc;

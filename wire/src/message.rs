@@ -482,7 +482,7 @@ impl Hello {
     pub fn ack_delay_max(&self) -> Option<Duration> {
         // An agent with a short interval acknowledges with the tick after next, which may itself be half an
         // interval late.
-        let ticks_often = (1..=PATIENT_INTERVAL_MAX_MS).contains(&self.interval_ms);
+        let ticks_often = (1..=DELAYED_ACK_INTERVAL_MAX_MS).contains(&self.interval_ms);
         ticks_often.then(|| Duration::from_millis(self.interval_ms * 5 / 2))
     }
 }
@@ -494,7 +494,7 @@ fn prefix(body: usize, tag: u8) -> [u8; PREFIX_BYTES] {
 }
 
 /// With delayed acknowledgements a lost row is noticed only at the next tick, which must come soon.
-const PATIENT_INTERVAL_MAX_MS: u64 = 2000;
+const DELAYED_ACK_INTERVAL_MAX_MS: u64 = 2000;
 const PREFIX_BYTES: usize = 5;
 /// The maximum size of the text of an `Answer`.
 pub const ANSWER_BYTES_MAX: usize = 64 << 10;

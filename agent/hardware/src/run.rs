@@ -48,8 +48,8 @@ pub(crate) fn run(options: &RunOptions) -> Result<(), HardwareError> {
 
         // The report waits only briefly for slow devices. It is written again when they have answered or count
         // as hanging.
-        for patience in [PROMPT, drives::HANGING_AFTER] {
-            readings.wait(now() + patience, HardwareMonitor::is_idle);
+        for timeout in [PROMPT, drives::HANGING_AFTER] {
+            readings.wait(now() + timeout, HardwareMonitor::is_idle);
             if readings.is_stopping {
                 break;
             }

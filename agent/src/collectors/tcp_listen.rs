@@ -234,10 +234,10 @@ mod tests {
         let listener = narrow_listener();
         let port = listener.local_addr().unwrap().port();
         let address = listener.local_addr().unwrap();
-        let patience = std::time::Duration::from_millis(30);
+        let timeout = std::time::Duration::from_millis(30);
         // One more than its backlog is let in; the others are not answered.
         let waiting: Vec<_> = (0..4)
-            .filter_map(|_| std::net::TcpStream::connect_timeout(&address, patience).ok())
+            .filter_map(|_| std::net::TcpStream::connect_timeout(&address, timeout).ok())
             .collect();
         assert!(waiting.len() < 4);
         let mut sockets = ListenQueues::new();

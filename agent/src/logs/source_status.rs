@@ -73,10 +73,10 @@ impl SourceBoard {
         state.answer = None;
         wake();
         let waited =
-            self.answered.wait_timeout_while(state, PATIENCE, |state| state.answer.is_none());
+            self.answered.wait_timeout_while(state, ANSWER_TIMEOUT, |state| state.answer.is_none());
         waited.unwrap_or_else(PoisonError::into_inner).0.answer.take()
     }
 }
 
 /// How long an input has to answer.
-pub(super) const PATIENCE: Duration = Duration::from_secs(5);
+pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);

@@ -6,7 +6,7 @@ use super::config::LogsConfig;
 use super::context::spawn;
 use super::metrics::{LogInputKind, LogReport};
 use super::queue::LogQueue;
-use super::source_status::{PATIENCE, SourceStatus, lock};
+use super::source_status::{ANSWER_TIMEOUT, SourceStatus, lock};
 use mio::unix::SourceFd;
 use mio::{Interest, Registry, Token};
 
@@ -41,7 +41,7 @@ struct SourceReporter {
 /// No agent collects logs there, or it does not answer.
 pub fn ask(dir: &Path) -> io::Result<Vec<Vec<String>>> {
     let stream = with_short_path(dir, UnixStream::connect)?;
-    stream.set_read_timeout(Some(4 * PATIENCE))?;
+    stream.set_read_timeout(Some(4 * ANSWER_TIMEOUT))?;
     let text = io::read_to_string(stream)?;
     let lines = text.strip_suffix("\n\n").ok_or(io::ErrorKind::UnexpectedEof)?.lines();
     Ok(lines.map(|line| line.split('\t').map(str::to_owned).collect()).collect())
@@ -108,7 +108,7 @@ impl Drop for SourceListener {
 
 impl SourceReporter {
     fn write(&self, stream: UnixStream) -> io::Result<()> {
-        stream.set_write_timeout(Some(PATIENCE))?;
+        stream.set_write_timeout(Some(ANSWER_TIMEOUT))?;
         let mut out = BufWriter::new(stream);
         for (kind, name) in &self.inputs {
             let counters = self.report.counters(*kind);

@@ -417,7 +417,7 @@ fn what_is_switched_off_ends() {
 /// What may hang is read by a thread, and its rows come at a later tick.
 #[test]
 fn blocking_collectors_come_when_they_are_ready() {
-    let (_tree, mut sampler) = server("patient", CollectorChoice::default());
+    let (_tree, mut sampler) = server("blocking", CollectorChoice::default());
     sampler.wait_in_ticks(Duration::ZERO);
     let mut found = rows(&mut sampler, 1);
     for _ in 0..5000 {

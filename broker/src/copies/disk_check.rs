@@ -10,8 +10,8 @@
 use super::service::CopyService;
 use crate::cluster::RESTORED_MEMBER_FILE;
 use crate::cluster::{ROLLED_BACK_FILE, note_rollback};
+use crate::system::broker_health::BrokerFault;
 use crate::system::clock::{elapsed_ms, monotonic, sleep_until, wall_ms};
-use crate::system::soundness::BrokerFault;
 use std::collections::BTreeSet;
 use std::fs;
 use std::time::{Duration, Instant};
@@ -69,10 +69,10 @@ impl<'a> DiskCheck<'a> {
 
     /// Ends the faults that no longer hold. What fails is tried again by the next call.
     pub(super) fn settle(&mut self, runs: &mut RunHistory) -> Result<(), String> {
-        let soundness = &self.service.parts.soundness;
+        let health = &self.service.parts.health;
         let is_current = [BrokerFault::Starting, BrokerFault::Outdated, BrokerFault::NoQuorum]
             .iter()
-            .all(|fault| !soundness.has(*fault));
+            .all(|fault| !health.has(*fault));
         if !is_current {
             return Ok(());
         }
@@ -81,8 +81,7 @@ impl<'a> DiskCheck<'a> {
             return Ok(());
         }
 
-        let has_doubt =
-            soundness.has(BrokerFault::Uncompared) || soundness.has(BrokerFault::RolledBack);
+        let has_doubt = health.has(BrokerFault::Uncompared) || health.has(BrokerFault::RolledBack);
         // The other brokers take a moment to learn of an orphan, and to warn of it themselves.
         if !has_doubt || self.orphaned_at.is_some_and(|at| elapsed_ms(at) < SPREAD_MS) {
             return Ok(());
@@ -99,7 +98,7 @@ impl<'a> DiskCheck<'a> {
                 && own.copies.iter().any(|listed| listed.id == copy.id)
         };
         let mut open = earlier.iter().filter(is_open).peekable();
-        if open.peek().is_none() && soundness.has(BrokerFault::RolledBack) {
+        if open.peek().is_none() && health.has(BrokerFault::RolledBack) {
             let is_proof = |copy: &DataCopy| {
                 copy.stage() >= CopyStage::Following && self.compared.contains(&copy.id)
             };
@@ -110,7 +109,7 @@ impl<'a> DiskCheck<'a> {
 
         // Without any sign of an outdated disk, a holder that is down is no reason to warn.
         if !open.any(|copy| copy.id == own.active && view.is_up(copy.holder)) {
-            soundness.set(BrokerFault::Uncompared, false);
+            health.set(BrokerFault::Uncompared, false);
         }
         Ok(())
     }
@@ -124,7 +123,7 @@ impl<'a> DiskCheck<'a> {
             let is_short = !self.lacks_segments
                 && known.values().flatten().any(|mark| !runs.has_reached(*mark));
             if is_short && !std::mem::replace(&mut self.is_proven_short, true) {
-                note_rollback(&parts.soundness, &parts.config.dir);
+                note_rollback(&parts.health, &parts.config.dir);
             }
 
             let view = self.service.view();
@@ -173,7 +172,7 @@ fn end_rollback(service: &CopyService, me: u64, is_covered: bool) -> Result<(), 
         &service.parts.config.dir.join(ROLLED_BACK_FILE),
         "the next start reports the same loss",
     );
-    service.parts.soundness.set(BrokerFault::RolledBack, false);
+    service.parts.health.set(BrokerFault::RolledBack, false);
     Ok(())
 }
 

@@ -6,8 +6,8 @@ use super::placement;
 use super::routes::{ROOM_PATH, SHORTFALL_PATH};
 use super::service::{CopyService, NEW_CLUSTER_FILE, new_id, wal_ends};
 use super::view::CopyView;
+use crate::system::broker_health::BrokerFault;
 use crate::system::clock::{elapsed_ms, monotonic};
-use crate::system::soundness::BrokerFault;
 use crate::system::threads::lock;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -47,7 +47,7 @@ impl<'a> PartnerKeeper<'a> {
     /// Does what is due, and publishes what keeps the copy from being current.
     pub(super) fn turn(&mut self) {
         // Its table is from an earlier time, and its changes would wait in vain.
-        if self.service.parts.soundness.has(BrokerFault::Outdated) {
+        if self.service.parts.health.has(BrokerFault::Outdated) {
             return;
         }
 
@@ -246,12 +246,12 @@ impl<'a> PartnerKeeper<'a> {
     fn better_holder(&mut self, view: &CopyView, own: &BrokerCopies) -> Option<u64> {
         let current = own.active_copy().map(|copy| copy.holder);
         let is_current_up = current.is_some_and(|holder| view.is_up(holder));
-        let patience_ms = match self.service.parts.copy_gate.is_required() {
-            true if is_current_up => PATIENCE_OF_SENDERS_MS,
+        let timeout_ms = match self.service.parts.copy_gate.is_required() {
+            true if is_current_up => REQUIRED_HOLDER_TIMEOUT_MS,
             true => 0,
-            false => PATIENCE_MS,
+            false => HOLDER_TIMEOUT_MS,
         };
-        let is_failing = self.failing_ms() > patience_ms && self.service.open_link().is_none();
+        let is_failing = self.failing_ms() > timeout_ms && self.service.open_link().is_none();
         self.avoided.retain(|_, (until, _)| monotonic() < *until);
 
         self.distrusted.retain(|_, until| monotonic() < *until);
@@ -327,8 +327,8 @@ const CONTACT_EVERY_MS: u64 = 2_000;
 const ASK_SHORTFALL_EVERY_MS: u64 = 30_000;
 const PROVEN_AFTER_MS: u64 = 15_000;
 /// How long a holder may fail before another is chosen. It is enough for a restart.
-const PATIENCE_MS: u64 = 60_000;
+const HOLDER_TIMEOUT_MS: u64 = 60_000;
 /// The same while acknowledgements wait for it.
-const PATIENCE_OF_SENDERS_MS: u64 = 3_000;
+const REQUIRED_HOLDER_TIMEOUT_MS: u64 = 3_000;
 const ASK_AGAIN_AFTER: Duration = Duration::from_secs(2);
 const RETURN_AFTER: Duration = Duration::from_secs(300);

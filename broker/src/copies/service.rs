@@ -106,28 +106,30 @@ impl CopyService {
     }
 
     /// Records that these brokers have taken over data which their copies lack.
-    pub(crate) fn note_adoptions(&self, heirs: &[u64]) -> Result<(), String> {
+    pub(crate) fn note_adoptions(&self, successors: &[u64]) -> Result<(), String> {
         let note = |table: &mut CopyTable| {
             table
                 .brokers
                 .iter_mut()
-                .filter(|it| heirs.contains(&it.origin))
+                .filter(|it| successors.contains(&it.origin))
                 .for_each(BrokerCopies::note_adoption);
         };
         self.change(note).map_err(|why| why.message)
     }
 
     /// Fails until their copies have caught up, unless they are not meant to have any.
-    pub(crate) fn check_copied(&self, heirs: &[u64]) -> Result<(), String> {
+    pub(crate) fn check_copied(&self, successors: &[u64]) -> Result<(), String> {
         let view = self.view();
         let is_behind = |it: &&BrokerCopies| {
             it.active_copy().is_none_or(|copy| copy.stage() < CopyStage::Following)
         };
-        match heirs.iter().filter_map(|id| view.table.broker(*id)).find(is_behind) {
-            Some(heir) if view.table.count > 1 && view.other_voters().count() > 1 => Err(format!(
-                "broker {} has its data, and is making a second copy: see `strobe cluster copies`",
-                heir.origin
-            )),
+        match successors.iter().filter_map(|id| view.table.broker(*id)).find(is_behind) {
+            Some(successor) if view.table.count > 1 && view.other_voters().count() > 1 => {
+                Err(format!(
+                    "broker {} has its data, and is making a second copy: see `strobe cluster copies`",
+                    successor.origin
+                ))
+            }
             _ => Ok(()),
         }
     }

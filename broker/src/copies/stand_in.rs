@@ -112,7 +112,7 @@ impl CopyService {
                     .and_then(|records| hide_in_copy(&records, stand_in.queries.local_store()))
                     .map_err(|why| why.to_string())?;
 
-                // Samples and lines count once if they come from both the copy and its heir, but rollups are added up.
+                // Samples and lines count once if they come from both the copy and its successor, but rollups are added up.
                 let reply = peer_samples::answer(&stand_in.queries, body, None, caller);
                 let is_rolled =
                     |question: PageQuestion| matches!(question.wanted.depth, PageDepth::Rolled(_));

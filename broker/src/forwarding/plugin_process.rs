@@ -150,7 +150,7 @@ impl PluginProcess {
                 expanded_bytes_max: 16 << 20,
             };
             let mistake = match influx::decode(text, policy) {
-                Ok(lines) => writes.route_lines_patiently(lines, &origin, &stopping),
+                Ok(lines) => writes.route_lines_with_retries(lines, &origin, &stopping),
                 Err(why) => Some(why.to_string()),
             };
             mistake.inspect(|why| {

@@ -10,10 +10,10 @@ pub(super) fn change_for(
     now_ms: i64,
     listened_ms: i64,
 ) -> Option<GrantChange> {
-    let patience_ms = grant.terms.ephemeral_ms?;
+    let timeout_ms = grant.terms.ephemeral_ms?;
     let is_silent = !info.connected
-        && now_ms - info.last_seen_ms >= patience_ms
-        && listened_ms >= patience_ms.min(RECONNECT_MS);
+        && now_ms - info.last_seen_ms >= timeout_ms
+        && listened_ms >= timeout_ms.min(RECONNECT_MS);
     let at_ms = match &grant.retirement {
         Some(retirement) if info.connected || info.last_seen_ms > retirement.at_ms => 0,
         None if is_silent => now_ms,

@@ -8,7 +8,7 @@ use super::ingest::queue::{LogIngest, LogPayload, LogReply};
 use super::query_service::LogQueryService;
 use crate::parts::BrokerParts;
 use crate::peers::PeerClient;
-use crate::system::soundness::BrokerFault;
+use crate::system::broker_health::BrokerFault;
 use crate::system::threads::{StopFlag, lock};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -128,14 +128,14 @@ impl LogHandover {
 
     /// Has the broker take no more writes, which no query would find here.
     pub(crate) fn close(&self) {
-        self.peers.soundness.set(BrokerFault::Leaving, true);
+        self.peers.health.set(BrokerFault::Leaving, true);
     }
 
     /// Has it take writes again, because this broker is not draining.
     pub(crate) fn cancel(&self) {
         *lock(&self.progress) = None;
         self.is_complete.store(false, Ordering::Relaxed);
-        self.peers.soundness.set(BrokerFault::Leaving, false);
+        self.peers.health.set(BrokerFault::Leaving, false);
     }
 
     fn send_all(

@@ -38,7 +38,7 @@ impl LogPeers for PeerTransport<'_> {
     }
 
     fn own_gap(&self) -> Option<String> {
-        self.watch.client.soundness.peer_warning()
+        self.watch.client.health.peer_warning()
     }
 
     fn exchange(

@@ -45,7 +45,7 @@ impl LogServices {
     /// Builds the services. No thread is started.
     pub(crate) fn new(parts: &BrokerParts) -> Self {
         let settings = LogSettings::of(&parts.config.settings).expect("checked with the config");
-        let ingest = LogIngest::new(parts.soundness.clone());
+        let ingest = LogIngest::new(parts.health.clone());
         let series = LogSeriesWriter::default();
         let archive = MysqlArchive::new(parts);
 

@@ -95,7 +95,7 @@ impl StreamOwners {
         mut streams: Vec<PushedStream>,
         known_keys: Option<SyncSender<Vec<u64>>>,
     ) -> LogReply {
-        if let Err(why) = self.peers.soundness.check_writable() {
+        if let Err(why) = self.peers.health.check_writable() {
             return LogReply::Retry(why);
         }
         let state = lock(&self.ownership).clone();

@@ -45,7 +45,7 @@ impl WriteService {
         labels_at: &dyn Fn(usize) -> Option<Labels>,
     ) -> Vec<String> {
         let origin = WriteOrigin { sender: SeriesSender::Scrapes, ..WriteOrigin::rules() };
-        let disk = self.soundness.disk();
+        let disk = self.health.disk();
         let is_failing = disk.room() == StorageRoom::Full || !disk.is_storing();
         if is_failing && self.owners.shared_map().is_some() {
             return Vec::from_iter(self.pass_on_scraped(values, labels_at, &origin));

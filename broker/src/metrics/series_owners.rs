@@ -224,8 +224,8 @@ impl SeriesOwners {
             lock(&self.map).as_ref().is_some_and(|map| map.owned().any(|it| it.1.broker == broker))
         };
         let is_awaited = |broker: u64| {
-            let is_patient = origin.sender != SeriesSender::Rules && has_shards(broker);
-            elapsed_ms(sent_at) < if is_patient { WAIT_MS_MAX } else { WAIT_MS_MIN }
+            let may_wait_long = origin.sender != SeriesSender::Rules && has_shards(broker);
+            elapsed_ms(sent_at) < if may_wait_long { WAIT_MS_MAX } else { WAIT_MS_MIN }
         };
         let mut answers = self.peers.ask_each(path, fitting.into_iter(), meanwhile, is_awaited);
         answers.extend(oversized.into_iter().map(|(owner, _)| (owner, None)));

@@ -20,9 +20,9 @@ use crate::metrics::writer::WriterInput;
 use crate::parts::BrokerParts;
 use crate::settings::live::LiveSettings;
 use crate::storage::copy_gate::CopyGate;
+use crate::system::broker_health::BrokerHealth;
 use crate::system::clock::{monotonic, sleep_until, wall_ms};
 use crate::system::request_memory::REQUEST_MEMORY;
-use crate::system::soundness::Soundness;
 use crate::system::threads::{StopFlag, lock};
 use std::sync::{Arc, Mutex};
 use strobe_aggregator::rule::AggregationRule;
@@ -46,7 +46,7 @@ pub(crate) struct WriteService {
     waiting: AtomicUsize,
     pub(super) intake: SeriesIntake,
     copy_gate: Arc<CopyGate>,
-    pub(super) soundness: Soundness,
+    pub(super) health: BrokerHealth,
     /// OpenTelemetry's points that were rejected. Relaxed: it is only a count.
     pub(crate) otlp_rejected: AtomicU64,
     pub(crate) otlp_senders: OtlpSenders,
@@ -74,7 +74,7 @@ impl WriteService {
             settings: parts.settings.clone(),
             waiting: AtomicUsize::new(0),
             copy_gate: Arc::clone(&parts.copy_gate),
-            soundness: parts.soundness.clone(),
+            health: parts.health.clone(),
             intake: SeriesIntake::new(&parts.config.settings, parts.store.clone()),
             owners: SeriesOwners::new(parts.peers.clone()),
             pairs: HaPairs::new(parts),
@@ -91,7 +91,7 @@ impl WriteService {
 
     /// Has the series of a remote-write message stored by their owners.
     pub(super) fn route_message(&self, message: &[u8], origin: &WriteOrigin) -> ApiResponse {
-        if let Err(why) = self.soundness.check_writable() {
+        if let Err(why) = self.health.check_writable() {
             return written(Err(why));
         }
 
@@ -107,7 +107,7 @@ impl WriteService {
     }
 
     /// Like [`Self::route_lines`], for a sender that never retries. Returns what was left out.
-    pub(crate) fn route_lines_patiently(
+    pub(crate) fn route_lines_with_retries(
         &self,
         lines: DecodedLines,
         origin: &WriteOrigin,
@@ -132,7 +132,7 @@ impl WriteService {
     }
 
     pub(super) fn route_deltas(&self, message: &[u8], origin: &WriteOrigin) -> ApiResponse {
-        if let Err(why) = self.soundness.check_writable() {
+        if let Err(why) = self.health.check_writable() {
             return written(Err(why));
         }
 
@@ -149,7 +149,7 @@ impl WriteService {
 
     /// Adds deltas to their totals on this broker, and stores those.
     pub(super) fn store_deltas(&self, message: &[u8], origin: &WriteOrigin) -> ApiResponse {
-        if let Err(why) = self.soundness.check_writable() {
+        if let Err(why) = self.health.check_writable() {
             return written(Err(why));
         }
 
@@ -194,7 +194,7 @@ impl WriteService {
     /// Stores the series of a remote-write message on this broker, whoever owns them.
     pub(super) fn store_message(&self, message: &[u8], origin: &WriteOrigin) -> ApiResponse {
         // Another broker's part comes here directly.
-        if let Err(why) = self.soundness.check_writable() {
+        if let Err(why) = self.health.check_writable() {
             return written(Err(why));
         }
 
@@ -282,7 +282,7 @@ impl WriteService {
         input: impl FnOnce(Durability, SyncSender<Result<(), StoreError>>) -> WriterInput,
     ) -> Result<(), String> {
         // Each caller would wait for its timeout, and rules and requests would soon have no thread left.
-        if self.soundness.disk().writer.is_stalled() {
+        if self.health.disk().writer.is_stalled() {
             return Err(NOT_RESPONDING.to_owned());
         }
 

@@ -67,7 +67,7 @@ impl ClusterService {
             );
             found.push(ClusterFinding {
                 kind: FindingSeverity::Bad,
-                code: findings::NOT_SOUND,
+                code: findings::NOT_HEALTHY,
                 why,
             });
         }

@@ -164,7 +164,7 @@ impl BrokerSurvey<'_> {
                 (key("frames-lost", broker), answer.has_lost_frames),
                 (key("damage-found", broker), answer.has_found_damage),
                 (
-                    key(findings::NOT_SOUND, broker),
+                    key(findings::NOT_HEALTHY, broker),
                     answer.faults.iter().any(|fault| !fault.is_routine),
                 ),
                 (key("series-refused", broker), answer.has_refused_series),

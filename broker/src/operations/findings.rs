@@ -142,11 +142,11 @@ pub(crate) fn of_reports(
     found
 }
 
-/// Adds the findings of one broker's soundness, copies, retention and MySQL archive.
+/// Adds the findings of one broker's health, copies, retention and MySQL archive.
 pub(crate) fn of_stored_data(name: &str, report: &VitalsReport, found: &mut Vec<ClusterFinding>) {
     for ReportedFault { phrase, is_routine } in &report.faults {
         let kind = if *is_routine { FindingSeverity::Note } else { FindingSeverity::Bad };
-        found.push(ClusterFinding { kind, code: NOT_SOUND, why: format!("{name} {phrase}") });
+        found.push(ClusterFinding { kind, code: NOT_HEALTHY, why: format!("{name} {phrase}") });
     }
     if report.is_short_of_room && report.vitals.storing {
         let why = format!(
@@ -415,7 +415,7 @@ const REDIS_NOT_SHARED: &str = "redis-not-shared";
 const VERSIONS_DIFFER: &str = "versions-differ";
 const SCALE_OUT: &str = "scale-out";
 const SCALE_IN: &str = "scale-in";
-pub(crate) const NOT_SOUND: &str = "not-sound";
+pub(crate) const NOT_HEALTHY: &str = "not-sound";
 pub(crate) const EXPIRY_DELAYED: &str = "expiry-delayed";
 pub(crate) const ARCHIVE_FAILING: &str = "archive-failing";
 pub(crate) const FORWARDING_FAILING: &str = "forwarding-failing";

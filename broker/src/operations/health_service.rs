@@ -25,9 +25,9 @@ use crate::peers::{LIST_TIMEOUT_MS, PeerClient};
 use crate::storage::bucket::BucketService;
 use crate::storage::redis_service::RedisService;
 use crate::storage::registry::HostRegistry;
+use crate::system::broker_health::BrokerFault;
 use crate::system::clock::{wall_ms, wall_s, with_deadline};
 use crate::system::query_memory::QueryMemoryCounts;
-use crate::system::soundness::BrokerFault;
 use crate::system::threads::{StopFlag, lock};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -158,7 +158,7 @@ impl HealthService {
             has_found_damage: lock(&self.damaged_blocks).has_risen(damaged, wall_ms()),
             has_deferred_logs: lock(&self.deferred_logs).has_risen(deferred, wall_ms()),
             has_refused_series: lock(&self.refused_series).has_risen(refused, wall_ms()),
-            is_short_of_room: self.peers.soundness.disk().room() == StorageRoom::Full,
+            is_short_of_room: self.peers.health.disk().room() == StorageRoom::Full,
             links: lock(&self.links).clone(),
             expiry_delay: self.expiry.delay(),
             sample_cut: self.store.retention_cut(ALL_TIME).map(ReportedCut::from),
@@ -215,7 +215,7 @@ impl HealthService {
         let is_unreported = |fault| {
             !matches!(fault, BrokerFault::Left | BrokerFault::Leaving | BrokerFault::NoQuorum)
         };
-        let worst = self.peers.soundness.worst(|_| true).filter(|fault| is_unreported(*fault));
+        let worst = self.peers.health.worst(|_| true).filter(|fault| is_unreported(*fault));
         let mut faults = Vec::from_iter(worst.map(|fault| ReportedFault {
             phrase: format!(
                 "{}{}",

@@ -18,8 +18,8 @@ pub(super) struct RoomWatch {
     is_full: bool,
     needs_room_for_logs: bool,
     /// For how long it has been storing with room to spare.
-    sound_ms: u64,
-    /// How often it has become full since it was last sound for long. A failing disk looks sound while it is idle.
+    healthy_ms: u64,
+    /// How often it has become full since it was last healthy for long. A failing disk looks healthy while it is idle.
     relapses: u32,
 }
 
@@ -45,23 +45,23 @@ impl RoomWatch {
         let is_storing = disk.is_storing && !refuses_logs;
 
         let margin_bytes = (floor_bytes / 2).min(MARGIN_BYTES_MAX);
-        let is_sound = is_storing && disk.free_bytes >= floor_bytes.saturating_add(margin_bytes);
-        self.sound_ms = if is_sound { self.sound_ms + disk.elapsed_ms } else { 0 };
+        let is_healthy = is_storing && disk.free_bytes >= floor_bytes.saturating_add(margin_bytes);
+        self.healthy_ms = if is_healthy { self.healthy_ms + disk.elapsed_ms } else { 0 };
         self.refused_ms = match is_storing {
             true => self.refused_ms.saturating_sub(disk.elapsed_ms / FORGIVING_SLOWDOWN),
             false => self.refused_ms + disk.elapsed_ms,
         };
 
-        if self.is_full && self.sound_ms >= RECOVERY_MS << self.relapses.min(RELAPSES_MAX) {
+        if self.is_full && self.healthy_ms >= RECOVERY_MS << self.relapses.min(RELAPSES_MAX) {
             (self.is_full, self.refused_ms) = (false, 0);
             self.relapses += 1;
         }
         self.is_full |= self.refused_ms >= REFUSAL_MS_MAX;
-        if self.sound_ms >= FORGETTING_MS {
+        if self.healthy_ms >= FORGETTING_MS {
             (self.relapses, self.needs_room_for_logs) = (0, false);
         }
 
-        match (self.is_full, is_sound) {
+        match (self.is_full, is_healthy) {
             (true, _) => StorageRoom::Full,
             (false, false) => StorageRoom::Tight,
             (false, true) => StorageRoom::Ample,

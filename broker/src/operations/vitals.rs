@@ -87,7 +87,7 @@ pub(crate) struct VitalsReport {
     pub(crate) restore_gap: Option<String>,
     /// A sentence for each retention rule of logs that matches no stream.
     pub(crate) idle_rules: Vec<String>,
-    /// What keeps it from being sound.
+    /// What keeps it from being healthy.
     pub(crate) faults: Vec<ReportedFault>,
     #[serde(flatten)]
     pub(crate) saved: SavedTimes,
@@ -127,7 +127,7 @@ impl From<RetentionCut> for ReportedCut {
     }
 }
 
-/// One reason why a broker is not sound.
+/// One reason why a broker is not healthy.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct ReportedFault {
     /// What follows the broker's name in a sentence.

@@ -6,8 +6,8 @@ use super::query::PeerQuery;
 use super::round::{DeliveredAnswer, RequestRound};
 use super::stand_ins::{DataLocations, LocalRequest, StandInRoute};
 use super::{COPY_LOG_QUERY_PATH, COPY_PAGE_PATH, COPY_PUSH_KEYS_PATH};
+use crate::system::broker_health::BrokerHealth;
 use crate::system::clock::{elapsed_ms, monotonic};
-use crate::system::soundness::Soundness;
 use mio::Waker;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -27,7 +27,7 @@ pub struct PeerClient {
     waker: Arc<Waker>,
     /// How often a member did not answer. Relaxed: it is only a count.
     silent: Arc<AtomicU64>,
-    pub(crate) soundness: Soundness,
+    pub(crate) health: BrokerHealth,
     /// Whether its queries take data for complete that lacks only what a lost broker stored last.
     pub(super) is_for_rules: bool,
 }
@@ -87,13 +87,13 @@ impl PeerClient {
     /// Makes a client that has nobody to ask until [`Self::set_members`] is called.
     #[must_use]
     pub fn new(requests: SyncSender<PeerRequest>, waker: Arc<Waker>) -> Self {
-        let soundness = Soundness::default();
+        let health = BrokerHealth::default();
         Self {
             state: Arc::default(),
             requests,
             waker,
             silent: Arc::default(),
-            soundness,
+            health,
             is_for_rules: false,
         }
     }
@@ -144,7 +144,7 @@ impl PeerClient {
         self.lock().unanswered_since.remove(&member);
     }
 
-    /// Returns the copy that answers for a member now. That of a removed broker could overlap with its heir.
+    /// Returns the copy that answers for a member now. That of a removed broker could overlap with its successor.
     pub(super) fn current_route(&self, member: u64) -> Option<StandInRoute> {
         let state = self.lock();
         state
@@ -200,21 +200,25 @@ impl PeerClient {
     /// Returns whether this broker is a member that has not yet heard of the others since it started.
     pub(crate) fn awaits_members(&self) -> bool {
         let state = self.lock();
-        (state.is_in_cluster || self.soundness.has_cluster()) && !state.was_listed
+        (state.is_in_cluster || self.health.has_cluster()) && !state.was_listed
     }
 
     /// Begins the requests of one query. Returns `None` if there is nobody to ask, and nothing to warn of.
     #[must_use]
     pub fn reach(&self) -> Option<PeerQuery> {
         let state = self.lock();
-        let is_member =
-            state.is_in_cluster || state.is_restored_alone || self.soundness.has_cluster();
+        let is_member = state.is_in_cluster || state.is_restored_alone || self.health.has_cluster();
         let is_catching_up = is_member && !state.was_listed;
         let locations =
             if self.is_for_rules { &state.locations_for_rules } else { &state.locations };
-        let unsound = self.soundness.query_warning();
-        (is_catching_up || unsound.is_some() || !locations.is_empty() || !state.members.is_empty())
-            .then(|| PeerQuery::new(self.clone(), is_catching_up, unsound, Arc::clone(locations)))
+        let health_warning = self.health.query_warning();
+        (is_catching_up
+            || health_warning.is_some()
+            || !locations.is_empty()
+            || !state.members.is_empty())
+        .then(|| {
+            PeerQuery::new(self.clone(), is_catching_up, health_warning, Arc::clone(locations))
+        })
     }
 
     /// Returns the hosts that the other brokers know. A host may stand in it more than once.

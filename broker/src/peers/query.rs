@@ -5,7 +5,7 @@ use super::protocol::STORED_DATA_PATHS;
 use super::protocol::{PATH, PageQuestion};
 use super::round::{MemberReply, PeerWatch, RequestRound, SILENCE_MS};
 use super::stand_ins::DataLocations;
-use crate::system::soundness::BrokerFault;
+use crate::system::broker_health::BrokerFault;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -26,7 +26,7 @@ pub struct PeerQuery {
     /// Whether this broker has just joined, and may not know all members.
     is_catching_up: bool,
     /// What was wrong with this broker when the query began.
-    unsound: Option<String>,
+    health_warning: Option<String>,
     pub(crate) locations: Arc<DataLocations>,
     /// The members that have failed to answer this query.
     silent: Mutex<BTreeSet<u64>>,
@@ -40,7 +40,7 @@ struct SelectionAttempt {
 }
 
 /// How long a member's answer is waited for.
-enum MemberPatience {
+enum MemberTimeout {
     /// For [`SILENCE_MS`].
     Brief,
     /// While the member answers pings, until this time of the query. A busy member's data is then not left out.
@@ -96,22 +96,22 @@ impl PeerQuery {
     pub(super) fn new(
         client: PeerClient,
         is_catching_up: bool,
-        unsound: Option<String>,
+        health_warning: Option<String>,
         locations: Arc<DataLocations>,
     ) -> Self {
-        Self { client, is_catching_up, unsound, locations, silent: Mutex::default() }
+        Self { client, is_catching_up, health_warning, locations, silent: Mutex::default() }
     }
 
     /// Returns the warnings that every answer needs. Call it after reading the members, one of which may just have left.
     pub(crate) fn warnings(&self) -> Vec<String> {
-        if self.is_catching_up && !self.client.soundness.has(BrokerFault::Left) {
+        if self.is_catching_up && !self.client.health.has(BrokerFault::Left) {
             return vec![
                 if self.client.awaits_join() { NOT_JOINED } else { CATCHING_UP }.to_owned(),
             ];
         }
         let members = self.brokers_for(PATH);
         let mut warnings = self.locations.warnings(&members, &self.silent());
-        warnings.extend(self.unsound.clone());
+        warnings.extend(self.health_warning.clone());
         warnings
     }
 
@@ -243,7 +243,7 @@ impl PeerQuery {
             }
         }
 
-        let patience = self.patience(path, deadline);
+        let timeout = self.member_timeout(path, deadline);
         while !round.is_done() {
             // The wait is short, so that a passed deadline or a caller who hung up is noticed soon.
             let reply = round.receive(CHECK_DEADLINE_EVERY);
@@ -269,8 +269,7 @@ impl PeerQuery {
             }
 
             for (id, asked_ms) in round.asked_ms_by_member() {
-                if let Some(why) = patience.reason_to_give_up(round.answerer(id), asked_ms..now_ms)
-                {
+                if let Some(why) = timeout.reason_to_give_up(round.answerer(id), asked_ms..now_ms) {
                     round.give_up(id);
                     fail(id, &why);
                 }
@@ -279,14 +278,14 @@ impl PeerQuery {
         Ok(())
     }
 
-    fn patience(&self, path: &str, deadline: Deadline<'_>) -> MemberPatience {
+    fn member_timeout(&self, path: &str, deadline: Deadline<'_>) -> MemberTimeout {
         // Rules run one after another, so a member with a stalled disk must not hold up each of them for long.
         if path != PATH || self.client.is_for_rules {
-            return MemberPatience::Brief;
+            return MemberTimeout::Brief;
         }
         // The rest of the time is for answering without that member.
         let until_ms = deadline.ms_max() / 4 * 3;
-        MemberPatience::WhileAlive { watch: PeerWatch::new(self.client.clone()), until_ms }
+        MemberTimeout::WhileAlive { watch: PeerWatch::new(self.client.clone()), until_ms }
     }
 
     fn silent(&self) -> MutexGuard<'_, BTreeSet<u64>> {
@@ -294,7 +293,7 @@ impl PeerQuery {
     }
 }
 
-impl MemberPatience {
+impl MemberTimeout {
     /// `waited` is the time since the request, in milliseconds of the query.
     fn reason_to_give_up(&self, broker: u64, waited: Range<u64>) -> Option<String> {
         let waited_ms = waited.end.saturating_sub(waited.start);

@@ -37,10 +37,10 @@ use crate::storage::bucket::BucketService;
 use crate::storage::redis_service as redis;
 use crate::storage::registry::{HostRegistry, LoadedRegistry, SavedWindow};
 use crate::storage::state_dir::{self, StateDir};
+use crate::system::broker_health::BrokerFault;
 use crate::system::clock::{monotonic, wall_ms, wall_s};
 use crate::system::error::BrokerError;
 use crate::system::query_memory::QueryMemoryPool;
-use crate::system::soundness::BrokerFault;
 use crate::system::threads::{BrokerThreads, join, lock, spawn, wake};
 use std::sync::mpsc::{channel, sync_channel};
 use std::sync::{Arc, Mutex};
@@ -112,10 +112,10 @@ impl RunningBroker {
         let (peer_sender, peer_requests) = sync_channel(LETTERS_MAX);
         let (check_sender, check_messages) = channel();
         let peers = PeerClient::new(peer_sender, Arc::clone(&waker));
-        let soundness = peers.soundness.clone();
-        soundness.set(BrokerFault::LostStore, has_lost_store);
+        let health = peers.health.clone();
+        health.set(BrokerFault::LostStore, has_lost_store);
         let (plane_senders, plane_receivers) =
-            crate::cluster::run::queues(Arc::clone(&waker), soundness.clone());
+            crate::cluster::run::queues(Arc::clone(&waker), health.clone());
         let plane = Arc::new(PlaneHandle::new(&config, address, authority, plane_senders));
         let query_bytes = query_memory_total(&config.settings).expect("checked with the config");
         let threads = Arc::new(BrokerThreads::default());
@@ -130,7 +130,7 @@ impl RunningBroker {
             config: Arc::new(config),
             threads,
             copy_gate: Arc::default(),
-            soundness,
+            health,
             store,
             logs: log_store.store,
             registry: registry.clone(),

@@ -94,8 +94,8 @@ impl AgentSessions {
             .hello(session, PeerCredentials { host, certificate }, hello, now_ms)
             .map_err(|refusal| refusal.to_string())?;
         self.next_session += 1;
-        if let Some(patience) = hello.ack_delay_max() {
-            link.delay_acks(conn, patience);
+        if let Some(ack_delay) = hello.ack_delay_max() {
+            link.delay_acks(conn, ack_delay);
         }
 
         // If the old session used this very connection, closing that would end the new one too.

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use strobe_cluster::StorageRoom;
 
-/// What the threads that write have found. It is part of [`super::soundness::Soundness`].
+/// What the threads that write have found. It is part of [`super::broker_health::BrokerHealth`].
 #[derive(Debug, Default)]
 pub(crate) struct DiskHealth {
     pub(crate) writer: StallWatch,

@@ -1,5 +1,6 @@
 //! Clocks, threads, redb files, and the errors with which a broker fails to start.
 
+pub(crate) mod broker_health;
 pub(crate) mod clock;
 pub(crate) mod config_files;
 pub(crate) mod database;
@@ -10,6 +11,5 @@ pub(crate) mod query_memory;
 pub(crate) mod replace;
 pub(crate) mod request_memory;
 pub(crate) mod sectors;
-pub(crate) mod soundness;
 pub(crate) mod state_errors;
 pub(crate) mod threads;

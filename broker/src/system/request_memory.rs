@@ -13,7 +13,7 @@ use std::time::Duration;
 #[derive(Debug)]
 pub(crate) struct RequestMemoryPool {
     budget_bytes: usize,
-    patience: Duration,
+    timeout: Duration,
     /// The large leases, the oldest first.
     held: Mutex<BTreeMap<u64, HeldMemory>>,
     released: Condvar,
@@ -41,8 +41,8 @@ pub(crate) struct RequestMemory<'a> {
 pub(crate) struct MemoryBusy;
 
 impl RequestMemoryPool {
-    fn new(budget_bytes: usize, patience: Duration) -> Self {
-        Self { budget_bytes, patience, held: Mutex::default(), released: Condvar::new() }
+    fn new(budget_bytes: usize, timeout: Duration) -> Self {
+        Self { budget_bytes, timeout, held: Mutex::default(), released: Condvar::new() }
     }
 
     pub(crate) fn lease(&self) -> RequestMemory<'_> {
@@ -54,7 +54,7 @@ impl RequestMemory<'_> {
     pub(crate) fn grow(&mut self, more_bytes: usize) -> Result<(), MemoryBusy> {
         let bytes = self.bytes.saturating_add(more_bytes);
         if bytes > SMALL_BYTES_MAX {
-            let RequestMemoryPool { budget_bytes, patience, held, released } = self.pool;
+            let RequestMemoryPool { budget_bytes, timeout, held, released } = self.pool;
             let mut held = lock(held);
             let id = *self
                 .id
@@ -68,7 +68,7 @@ impl RequestMemory<'_> {
                     && held_bytes - own_bytes + bytes > *budget_bytes
             };
             let (mut held, wait) = released
-                .wait_timeout_while(held, *patience, must_wait)
+                .wait_timeout_while(held, *timeout, must_wait)
                 .unwrap_or_else(PoisonError::into_inner);
             if wait.timed_out() {
                 return Err(MemoryBusy);
@@ -95,12 +95,12 @@ impl Drop for RequestMemory<'_> {
 
 pub(crate) static REQUEST_MEMORY: LazyLock<RequestMemoryPool> = LazyLock::new(|| {
     let budget_bytes = hugepage_config::available::memory_bytes() / BUDGET_DIVISOR;
-    RequestMemoryPool::new(usize::try_from(budget_bytes).unwrap_or(usize::MAX), PATIENCE)
+    RequestMemoryPool::new(usize::try_from(budget_bytes).unwrap_or(usize::MAX), WAIT_TIMEOUT)
 });
 const BUDGET_DIVISOR: u64 = 6;
 const SMALL_BYTES_MAX: usize = 3 << 20;
 /// With the time for the work itself, this is below the 10 s after which many senders give a request up.
-const PATIENCE: Duration = Duration::from_secs(5);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[cfg(test)]
 mod tests {

@@ -213,13 +213,13 @@ fn forget(target: &ArchiveTarget, id: FolderId, force: bool) -> Result<String, S
         .iter()
         .find(|it| it.id == id)
         .ok_or_else(|| format!("the archive has no folder {id}"))?;
-    if let Some(heir) = folders
+    if let Some(successor) = folders
         .iter()
         .find(|it| it.id != id && it.snapshot.as_ref().is_some_and(|it| it.homes().contains(&id)))
     {
         return Err(format!(
             "the broker of folder {} is still copying history from {id}; try again later",
-            heir.id
+            successor.id
         ));
     }
     let now_ms = strobe_agent::clock::wall_ns() / 1_000_000;

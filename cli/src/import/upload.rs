@@ -101,7 +101,7 @@ pub(super) fn upload(
         if compares && !refusals.conflicts.is_refused {
             refusals.conflicts.add(ImportConflicts::find(client, &request));
         }
-        if let Err(why) = send_patiently(client, &request) {
+        if let Err(why) = send_with_retries(client, &request) {
             match WriteTally::refused_in(&why) {
                 0 => return Err(why),
                 samples => refusals.samples += samples,
@@ -113,7 +113,7 @@ pub(super) fn upload(
 }
 
 #[expect(clippy::disallowed_methods, reason = "it waits for a broker that is busy or restarting")]
-fn send_patiently(client: &PollingClient<'_>, request: &ApiRequest) -> Result<(), String> {
+fn send_with_retries(client: &PollingClient<'_>, request: &ApiRequest) -> Result<(), String> {
     let mut back_off = BackOff::even(Duration::from_millis(125), PAUSE_MAX);
     loop {
         let pause = back_off.failed_evenly();

@@ -55,7 +55,7 @@ impl PendingProposals {
         &mut self,
         now: Instant,
         command: EncodedCommand,
-        patience: Duration,
+        timeout: Duration,
     ) -> Option<CommandId> {
         // The state accepts a window of numbers that begins at the oldest waiting command. So the limit is
         // on the distance from that one, not on how many wait.
@@ -67,7 +67,7 @@ impl PendingProposals {
         let number = self.next;
         self.next += 1;
         self.waiting
-            .insert(number, PendingProposal { command, retry_at: now, expires_at: now + patience });
+            .insert(number, PendingProposal { command, retry_at: now, expires_at: now + timeout });
         Some(self.id(number))
     }
 

@@ -59,9 +59,14 @@ mod tests {
             }
         });
 
-        let (address, patience) = (server.ip(), Duration::from_secs(60));
-        let target =
-            ProbeTarget { name: "ns", address, patience, scripts: None, clock: Instant::now };
+        let (address, timeout) = (server.ip(), Duration::from_secs(60));
+        let target = ProbeTarget {
+            name: "ns",
+            address,
+            patience: timeout,
+            scripts: None,
+            clock: Instant::now,
+        };
         let result =
             target.try_check(&format!("dns:{}/db.example.com", server.port()).parse().unwrap());
         serving.join().unwrap();

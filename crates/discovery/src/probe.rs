@@ -193,7 +193,7 @@ impl ProbeTarget<'_> {
     }
 }
 
-/// Runs a program without input or output and with only `PATH` in its environment. After `patience` it is
+/// Runs a program without input or output and with only `PATH` in its environment. After `timeout` it is
 /// killed, with everything it started.
 ///
 /// # Errors
@@ -201,10 +201,10 @@ impl ProbeTarget<'_> {
 pub fn run(
     program: &Path,
     args: &[&str],
-    patience: Duration,
+    timeout: Duration,
     clock: fn() -> Instant,
 ) -> Result<(), String> {
-    let until = clock() + patience;
+    let until = clock() + timeout;
 
     // In a process group of its own, the program can be killed together with its children.
     let mut command = Command::new(program);
@@ -307,8 +307,8 @@ mod tests {
     }
 
     fn probe(scripts: Option<&Path>) -> ProbeTarget<'_> {
-        let (address, patience) = (Ipv4Addr::LOCALHOST.into(), Duration::from_millis(400));
-        ProbeTarget { name: "a", address, patience, scripts, clock }
+        let (address, timeout) = (Ipv4Addr::LOCALHOST.into(), Duration::from_millis(400));
+        ProbeTarget { name: "a", address, patience: timeout, scripts, clock }
     }
 
     fn said(text: &str) -> Result<(), String> {

@@ -60,8 +60,7 @@ struct PendingConnect {
 }
 
 impl ScanPlan {
-    /// Creates a plan of at most 8 ports and 1,000 connections a second. `patience` is the timeout of each
-    /// connection.
+    /// Creates a plan of at most 8 ports and 1,000 connections a second. `timeout` applies to each connection.
     ///
     /// # Errors
     /// The plan is empty or exceeds a limit.
@@ -69,7 +68,7 @@ impl ScanPlan {
         ranges: Vec<AddressRange>,
         ports: Vec<u16>,
         rate_per_s: u32,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Self, PlanError> {
         let addresses = ranges.iter().map(|range| range.count()).fold(0, u32::saturating_add);
         if ADDRESSES_MAX < addresses {
@@ -85,10 +84,10 @@ impl ScanPlan {
             "expected 1 to 1,000 connections per second",
         )?;
         require(
-            (1..=TIMEOUT_MAX_MS).contains(&patience.as_millis()),
+            (1..=TIMEOUT_MAX_MS).contains(&timeout.as_millis()),
             "expected a timeout of 1ms to 5s",
         )?;
-        Ok(Self { ranges, ports, rate_per_s, timeout: patience })
+        Ok(Self { ranges, ports, rate_per_s, timeout })
     }
 
     /// Returns the number of connections that the scan will try.

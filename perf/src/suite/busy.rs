@@ -175,10 +175,10 @@ impl BusyRun {
     }
 
     fn run_until(&mut self, what: &str, is_done: impl Fn(&Self) -> bool) -> io::Result<()> {
-        let deadline = run::now() + PATIENCE;
+        let deadline = run::now() + WAIT_TIMEOUT;
         while !is_done(self) {
             if deadline < run::now() {
-                return Err(Error::other(format!("not within {PATIENCE:?}: {what}")));
+                return Err(Error::other(format!("not within {WAIT_TIMEOUT:?}: {what}")));
             }
             self.fleet.turn_until(run::now() + Duration::from_millis(50)).map_err(Error::other)?;
         }
@@ -242,4 +242,4 @@ const FLAPPING_ONE_IN: usize = 100;
 const AWAY: Duration = Duration::from_secs(5);
 /// Time for viz and the browsers to connect, and for their first messages, which are large.
 const SETTLE: Duration = Duration::from_secs(2);
-const PATIENCE: Duration = Duration::from_secs(180);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(180);

@@ -6,7 +6,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { after, test } from "node:test";
 import { startGuardedStrobe } from "../../../viz/web/test/access-kit.mjs";
-import { killAll, PATIENCE_MS, Program, programPath } from "../../../viz/web/test/process-kit.mjs";
+import { killAll, Program, programPath, WAIT_LIMIT_MS } from "../../../viz/web/test/process-kit.mjs";
 import { result, values } from "../prometheus3/support/client.mjs";
 import { burn, createDisk, diskRequests, Workload } from "./workloads.mjs";
 
@@ -126,14 +126,14 @@ test("over its CPU budget it detaches, and says so", async () => {
   await assertNoCounterFell();
 });
 
-test("without a capability it exits, and names it", { timeout: PATIENCE_MS }, async () => {
+test("without a capability it exits, and names it", { timeout: WAIT_LIMIT_MS }, async () => {
   await kernel.kill();
   await assertRefusal(startKernel({ capabilities: "-all" }), /CAP_BPF/);
   await assertRefusal(startKernel({ capabilities: "-all,+perfmon" }), /CAP_BPF/);
   await assertRefusal(startKernel({ capabilities: "-all,+bpf" }), /CAP_PERFMON/);
 });
 
-test("without BTF it exits, and says so", { timeout: PATIENCE_MS }, async () => {
+test("without BTF it exits, and says so", { timeout: WAIT_LIMIT_MS }, async () => {
   execFileSync("mount", ["-t", "tmpfs", "tmpfs", "/sys/kernel/btf"]);
   await assertRefusal(startKernel(), /BTF/);
 });

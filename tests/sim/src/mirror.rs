@@ -154,9 +154,8 @@ impl RedisWriters {
         assert!(self.busy_passes < BUSY_PASSES_MAX, "the mirror never waits");
 
         // Only idle waits are stretched. An unreachable Redis is retried as soon as a real broker would.
-        let patience = if counts.connected { IDLE_WAIT_FACTOR } else { 1 };
-        self.mirror_at =
-            now + self.redis.take_blocked_time() + (wait * patience).max(PASS_TIME_MIN);
+        let factor = if counts.connected { IDLE_WAIT_FACTOR } else { 1 };
+        self.mirror_at = now + self.redis.take_blocked_time() + (wait * factor).max(PASS_TIME_MIN);
     }
 
     /// Whether Redis has lost something since the mirror last found it whole.

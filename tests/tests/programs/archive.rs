@@ -177,7 +177,7 @@ fn everything_returns_from_s3_after_the_disk_is_lost() {
     assert_says(&strobe(&format!("restore {bucket} --dir {at}/no-key")), "--encryption-key-file");
     assert_says(&strobe(&format!("up --dir {at}/no-key")), "a restore is unfinished");
     let listed = strobe(&format!("archive list {bucket}"));
-    let [_, heir] = ["", "--on-demand"].map(|mode| {
+    let [_, successor] = ["", "--on-demand"].map(|mode| {
         let site = start(&flags, |dir| {
             assert_says(&strobe(&format!("restore {keyed} --dir {dir} {mode}")), "Restored");
         });
@@ -196,12 +196,12 @@ fn everything_returns_from_s3_after_the_disk_is_lost() {
     });
     assert_eq!(strobe(&format!("archive list {bucket}")), listed);
 
-    heir.command(0, "archive resume");
+    successor.command(0, "archive resume");
     let forget = format!("archive forget {bucket} --id {first} --force");
     assert_says(&strobe(&forget), "still copying");
-    sync(&heir, 0);
+    sync(&successor, 0);
     assert_says(&strobe(&forget), "Deleted");
-    assert_says(&heir.command(0, &format!("backup {at}/backup")), "Backed up");
+    assert_says(&successor.command(0, &format!("backup {at}/backup")), "Backed up");
     assert_eq!(stubs(&format!("{at}/backup")), 0);
     assert_says(
         &strobe(&format!("backup check {at}/backup --encryption-key-file {at}/key")),

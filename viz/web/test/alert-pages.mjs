@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { after, before, test } from "node:test";
 import { assertFitsWidth, fillEditor, hostPath, launch, visitPage } from "./browser-kit.mjs";
-import { PATIENCE_MS, startStrobe, startWebhook, until } from "./strobe-kit.mjs";
+import { startStrobe, startWebhook, until, WAIT_LIMIT_MS } from "./strobe-kit.mjs";
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
 const HOST = "web-1";
@@ -52,11 +52,11 @@ after(async () => {
 });
 
 function visit(path, act, options) {
-  const patiently = (page, context) => {
-    page.setDefaultTimeout(PATIENCE_MS);
+  const withLongTimeout = (page, context) => {
+    page.setDefaultTimeout(WAIT_LIMIT_MS);
     return act(page, context);
   };
-  return visitPage(kit.browser, path, patiently, { at: strobe.url, ...options });
+  return visitPage(kit.browser, path, withLongTimeout, { at: strobe.url, ...options });
 }
 
 const fire = (alertname, labels = {}, more = {}) =>

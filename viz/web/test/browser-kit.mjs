@@ -10,7 +10,7 @@ import { join, resolve } from "node:path";
 import { chromium } from "playwright-core";
 import { LOCAL_BUNDLE_FLAGS, serveLocalBundle } from "./local-bundle.mjs";
 import { temporaryDir } from "./process-kit.mjs";
-import { clientOf, PATIENCE_MS } from "./strobe-kit.mjs";
+import { clientOf, WAIT_LIMIT_MS } from "./strobe-kit.mjs";
 
 const DISABLED_FEATURES = [
   // Each new context would load the address bar's popups as web pages, which takes 2 s of CPU time.
@@ -163,7 +163,7 @@ export async function visitPage(browser, path, act, { tolerate, axe, prepare, at
     reducedMotion: "reduce",
     ...options,
   });
-  context.setDefaultTimeout(PATIENCE_MS);
+  context.setDefaultTimeout(WAIT_LIMIT_MS);
   const page = await context.newPage();
   const faults = [];
   page.on(

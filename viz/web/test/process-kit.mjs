@@ -13,7 +13,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
 /** How long a test waits for any condition, like `WAIT_LIMIT` in Rust. */
-export const PATIENCE_MS = 120_000;
+export const WAIT_LIMIT_MS = 120_000;
 const INTERVAL_MS_MIN = 100;
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const PROGRAMS = resolve(ROOT, process.env.STROBE_PROGRAMS ?? join(process.env.CARGO_TARGET_DIR ?? "target", "debug"));
@@ -101,7 +101,7 @@ export class TimeoutError extends Error {}
  * @type {<T>(what: string, probe: () => T, options?: { timeoutMs?: number, intervalMsMax?: number })
  *   => Promise<Awaited<T>>}
  */
-export async function until(what, probe, { timeoutMs = PATIENCE_MS, intervalMsMax = INTERVAL_MS_MIN } = {}) {
+export async function until(what, probe, { timeoutMs = WAIT_LIMIT_MS, intervalMsMax = INTERVAL_MS_MIN } = {}) {
   const deadlineMs = performance.now() + timeoutMs;
   for (let intervalMs = INTERVAL_MS_MIN; ; intervalMs = Math.min(2 * intervalMs, intervalMsMax)) {
     const found = await probe();

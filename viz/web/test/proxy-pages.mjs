@@ -7,7 +7,7 @@ import { after, before, test } from "node:test";
 import { signIn, startGuardedStrobe } from "./access-kit.mjs";
 import { launch } from "./browser-kit.mjs";
 import { RECIPE, startNginx } from "./nginx-kit.mjs";
-import { PATIENCE_MS, until } from "./strobe-kit.mjs";
+import { until, WAIT_LIMIT_MS } from "./strobe-kit.mjs";
 
 const DOCS = new URL("../../../docs/", import.meta.url);
 const doc = (name) => readFileSync(new URL(name, DOCS), "utf8");
@@ -32,7 +32,7 @@ async function open(t, { change = (recipe) => recipe, flags = FLAGS, scheme = "h
   const port = await startNginx(t, change(RECIPE).replace("127.0.0.1:7800", new URL(strobe.url).host), scheme);
   const context = await kit.browser.newContext({ ignoreHTTPSErrors: true });
   t.after(() => context.close());
-  context.setDefaultTimeout(PATIENCE_MS);
+  context.setDefaultTimeout(WAIT_LIMIT_MS);
   const page = await context.newPage();
   await page.goto(`${scheme}://${SITE}:${port}/strobe/`);
   return { strobe, page };

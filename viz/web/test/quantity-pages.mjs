@@ -12,7 +12,7 @@ import WebSocket from "ws";
 import { launch, visitPage } from "./browser-kit.mjs";
 import { load } from "./load.mjs";
 import { temporaryDir } from "./process-kit.mjs";
-import { PATIENCE_MS, startStrobe, until } from "./strobe-kit.mjs";
+import { startStrobe, until, WAIT_LIMIT_MS } from "./strobe-kit.mjs";
 
 const [{ PRESETS }, quantities, charts, terms] = await Promise.all(
   ["pages/alerts/editor/presets", "api/quantities", "pages/host/chart-specs", "pages/host/terms"].map(load),
@@ -195,7 +195,7 @@ test("a rule with a former preset runs as it is written, is pointed out, and is 
   const expression = async () => (await strobe.get("rules")).groups[0].rules[0].expression;
 
   const correct = async (page) => {
-    page.setDefaultTimeout(PATIENCE_MS);
+    page.setDefaultTimeout(WAIT_LIMIT_MS);
     await page.getByText("counts reserved blocks as used").waitFor();
     assert.equal(await expression(), `(${metric}) > 70`);
 

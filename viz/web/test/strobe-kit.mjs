@@ -9,7 +9,7 @@ import { json } from "node:stream/consumers";
 import { promisify } from "node:util";
 import { freeAddress, Program, programPath, temporaryDir } from "./process-kit.mjs";
 
-export { PATIENCE_MS, until } from "./process-kit.mjs";
+export { until, WAIT_LIMIT_MS } from "./process-kit.mjs";
 
 /** It refuses what is sent to /broken. */
 export async function startWebhook() {

@@ -268,7 +268,7 @@ fn a_drive_that_hangs_has_one_reading_and_says_so() {
 }
 
 #[test]
-fn a_resting_disk_is_left_alone_for_longer_than_its_standby_timer() {
+fn an_idle_disk_is_left_alone_for_longer_than_its_standby_timer() {
     let now = run::now();
     let mut drive = WatchedDrive::new(false);
     finish(&mut drive, "A", failing(), now);

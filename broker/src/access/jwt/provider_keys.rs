@@ -115,7 +115,7 @@ fn integer(encoded: &str) -> Option<Vec<u8>> {
 
 /// Whether an RSA modulus is from the faulty chips of CVE-2017-15361 ("ROCA").
 fn is_factorable(modulus: &[u8]) -> bool {
-    // Modulo each small prime, their moduli are powers of 65,537. A sound one soon fails that.
+    // Modulo each small prime, their moduli are powers of 65,537. A valid one soon fails that.
     let mut primes = (3..=353u32).filter(|number| (2..*number).all(|by| number % by != 0));
     primes.all(|prime| {
         let rest = modulus.iter().fold(0, |rest, byte| (rest * 256 + u32::from(*byte)) % prime);

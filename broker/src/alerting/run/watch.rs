@@ -40,7 +40,7 @@ struct AlertWatchLoop {
     scraping: Arc<ScrapeService>,
     rule_objects: RuleObjectSync,
     /// How long an outage lasts before people are told.
-    patience_ms: i64,
+    outage_timeout_ms: i64,
     /// When the outage began, on the monotonic clock.
     outage_ms: Option<i64>,
     /// Shared with the threads that send its messages.
@@ -54,7 +54,7 @@ pub(crate) fn check_files(config: &BrokerConfig) -> Result<Vec<String>, String> 
 }
 
 pub(crate) fn start(parts: &BrokerParts, services: &AlertingServices) -> Result<(), BrokerError> {
-    let patience = (ELECTIONS_AWAITED * parts.config.pace.election_min).max(PATIENCE_MIN);
+    let timeout = (ELECTIONS_AWAITED * parts.config.pace.election_min).max(OUTAGE_TIMEOUT_MIN);
     let mut watch = AlertWatchLoop {
         parts: AlertingParts::of(parts, services),
         audit: Arc::clone(&services.audit),
@@ -65,7 +65,7 @@ pub(crate) fn start(parts: &BrokerParts, services: &AlertingServices) -> Result<
         follower: None,
         scraping: Arc::clone(&services.scraping),
         rule_objects: RuleObjectSync::default(),
-        patience_ms: i64::try_from(patience.as_millis()).unwrap_or(i64::MAX),
+        outage_timeout_ms: i64::try_from(timeout.as_millis()).unwrap_or(i64::MAX),
         outage_ms: None,
         reporter: None,
     };
@@ -163,7 +163,7 @@ impl AlertWatchLoop {
             .filter(|_| self.parts.alerts.tenure().is_none());
         self.outage_ms = cause.map(|_| self.outage_ms.unwrap_or(now.monotonic_ms));
         let is_due =
-            self.outage_ms.is_some_and(|since| since + self.patience_ms <= now.monotonic_ms);
+            self.outage_ms.is_some_and(|since| since + self.outage_timeout_ms <= now.monotonic_ms);
 
         match (cause, &self.reporter) {
             (Some(cause), _) if is_due && !self.is_reporting() => self.begin_report(cause),
@@ -236,4 +236,4 @@ impl AlertWatchLoop {
 const TURN_EVERY: Duration = Duration::from_millis(500);
 /// An election that fails a few times is no outage yet, nor is a restart of all brokers.
 const ELECTIONS_AWAITED: u32 = 5;
-const PATIENCE_MIN: Duration = Duration::from_secs(15);
+const OUTAGE_TIMEOUT_MIN: Duration = Duration::from_secs(15);

@@ -48,8 +48,8 @@ pub(super) enum DriverBug {
 impl SimulatedBroker {
     pub(super) fn start(disk: &RedbDisk, seed: u64, bug: Option<DriverBug>, at: Instant) -> Self {
         // Proposals time out within a partition, and a broker that was away needs a snapshot.
-        let patience = Duration::from_secs(2);
-        let config = NodeConfig { patience, log_keep: 16, ..NodeConfig::usual(seed) };
+        let timeout = Duration::from_secs(2);
+        let config = NodeConfig { patience: timeout, log_keep: 16, ..NodeConfig::usual(seed) };
         let node = ClusterNode::new(RaftStore::open(disk.database().unwrap()).unwrap(), config, at)
             .unwrap();
 

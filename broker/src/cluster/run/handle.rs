@@ -189,11 +189,11 @@ impl PlaneHandle {
         wait_for(&result).map_err(|_| ServiceError::unavailable(NO_QUORUM))
     }
 
-    /// Waits until a quorum has confirmed that this broker is up to date, but no longer than `patience`.
+    /// Waits until a quorum has confirmed that this broker is up to date, but no longer than `timeout`.
     /// Returns whether one has.
-    pub(crate) fn try_to_catch_up(&self, patience: Duration) -> bool {
+    pub(crate) fn try_to_catch_up(&self, timeout: Duration) -> bool {
         self.submit_visitor(|_| (), |look| PlaneRequest::Read(Box::new(look)))
-            .is_ok_and(|done| done.recv_timeout(patience).is_ok())
+            .is_ok_and(|done| done.recv_timeout(timeout).is_ok())
     }
 
     /// Returns the versions of the fleet's configuration as this broker knows them.
@@ -285,7 +285,7 @@ impl PlaneHandle {
         let commands = commands.ok_or_else(|| ServiceError::unavailable(NOT_CLUSTERED))?;
 
         // Alerting has to go on beside a hung disk, and cannot wait for a timeout at every step.
-        if self.network.soundness.disk().plane.is_stalled() {
+        if self.network.health.disk().plane.is_stalled() {
             return Err(ServiceError::unavailable(STUCK));
         }
         let (reply, response) = sync_channel(1);

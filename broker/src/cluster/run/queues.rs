@@ -4,7 +4,7 @@
 //! messages that must not be lost have a queue of their own.
 
 use crate::cluster::{MAIL_MAX, PeerMessage, PlaneCommand, PlaneEvent};
-use crate::system::soundness::Soundness;
+use crate::system::broker_health::BrokerHealth;
 use crate::system::threads::{join, wake};
 use mio::Waker;
 use std::sync::Arc;
@@ -41,7 +41,7 @@ pub(crate) struct PlaneSenders {
     messages: Sender<PlaneMessage>,
     pub(super) peer_mail: SyncSender<PeerMessage>,
     pub(super) waker: Arc<Waker>,
-    pub(super) soundness: Soundness,
+    pub(super) health: BrokerHealth,
 }
 
 /// The network loop's ends of those queues.
@@ -59,11 +59,10 @@ pub(super) struct PlaneThread {
 }
 
 /// Makes both ends of the queues to the network loop, which `waker` wakes.
-pub(crate) fn queues(waker: Arc<Waker>, soundness: Soundness) -> (PlaneSenders, PlaneReceivers) {
+pub(crate) fn queues(waker: Arc<Waker>, health: BrokerHealth) -> (PlaneSenders, PlaneReceivers) {
     let (message_sender, messages) = channel();
     let (mail_sender, peer_mail) = sync_channel(MAIL_MAX);
-    let senders =
-        PlaneSenders { messages: message_sender, peer_mail: mail_sender, waker, soundness };
+    let senders = PlaneSenders { messages: message_sender, peer_mail: mail_sender, waker, health };
     (senders, PlaneReceivers { messages, peer_mail })
 }
 

@@ -43,9 +43,9 @@ pub(super) fn start(
     network.send(PlaneMessage::InCluster(link));
 
     let dir = path.parent().unwrap_or(&path);
-    let patience = QUORUM_PATIENCE + 2 * timing.election_min;
+    let quorum_timeout = QUORUM_TIMEOUT + 2 * timing.election_min;
     let standing =
-        StandingWatch::new(&mut plane, network.soundness.clone(), dir, patience, monotonic());
+        StandingWatch::new(&mut plane, network.health.clone(), dir, quorum_timeout, monotonic());
     let mut raft = RaftLoop { path, timing, commands: queue, network, standing };
     let thread = spawn("strobe-cluster", move || raft.run(plane))?;
     Ok(PlaneThread { commands, thread })
@@ -56,7 +56,7 @@ impl RaftLoop {
         let mut next = Some(first);
         while let Some(mut plane) = next.take() {
             let outcome = self.drive(&mut plane);
-            self.network.soundness.disk().plane.end_step();
+            self.network.health.disk().plane.end_step();
             let Err(why) = outcome else { return };
 
             // A disk may recover, for example when space is freed. Other failures are final.
@@ -80,7 +80,7 @@ impl RaftLoop {
     fn drive(&mut self, plane: &mut ControlPlane) -> Result<(), NodeError> {
         loop {
             let wait = plane.timeout().saturating_duration_since(monotonic());
-            let disk = self.network.soundness.disk();
+            let disk = self.network.health.disk();
             disk.plane.end_step();
             let first = match self.commands.recv_timeout(wait) {
                 Ok(PlaneCommand::Stop) | Err(RecvTimeoutError::Disconnected) => return Ok(()),
@@ -187,7 +187,7 @@ pub(super) fn open_database(path: &Path) -> Result<Database, BrokerError> {
 }
 
 /// With two elections added, this is how long a broker waits for a quorum before it goes on without one.
-const QUORUM_PATIENCE: Duration = Duration::from_secs(4);
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(4);
 const CACHE_BYTES: usize = 8 << 20;
 const COMMANDS_AT_ONCE: usize = 1024;
 const REOPEN_EVERY: Duration = Duration::from_secs(2);

@@ -40,7 +40,7 @@ fn run(mut node: SingleNode, commands: &Receiver<PlaneCommand>, network: &PlaneS
             network.publish(event);
         }
 
-        let stall = &network.soundness.disk().plane;
+        let stall = &network.health.disk().plane;
         stall.end_step();
         let received = commands.recv_timeout(node.timeout().saturating_duration_since(monotonic()));
         if !matches!(received, Ok(PlaneCommand::Stop) | Err(RecvTimeoutError::Disconnected)) {

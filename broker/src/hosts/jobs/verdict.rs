@@ -33,7 +33,7 @@ pub(crate) struct JobVerdict {
 struct AwaitedRun {
     due_ms: i64,
     started_ms: Option<i64>,
-    excuse_count: u32,
+    runs_missed_in_outages: u32,
 }
 
 impl JobStates {
@@ -86,7 +86,8 @@ fn judge(
         is_down: failure.is_some(),
         due_ms: Some(awaited.due_ms),
         deadline_ms: failure.is_none().then_some(deadline_ms),
-        reason: failure.or_else(|| (awaited.excuse_count > 0).then(|| EXCUSED.to_owned())),
+        reason: failure
+            .or_else(|| (awaited.runs_missed_in_outages > 0).then(|| EXCUSED.to_owned())),
     })
 }
 
@@ -99,7 +100,7 @@ impl AwaitedRun {
         let last_ms = record.ended_ms.max(record.armed_ms);
         let started_ms = (record.unfinished_ms != 0).then_some(record.unfinished_ms);
         let mut awaited =
-            Self { due_ms: spec.schedule.next_ms(last_ms)?, started_ms, excuse_count: 0 };
+            Self { due_ms: spec.schedule.next_ms(last_ms)?, started_ms, runs_missed_in_outages: 0 };
 
         // Without fixed times, a run may end as early as it may end late, and the first one at any time.
         let mut lead_ms = match spec.schedule.every_ms {
@@ -116,11 +117,12 @@ impl AwaitedRun {
             let has_started_since = awaited.started_ms.is_some_and(|started_ms| {
                 started_ms > outage.end_ms && started_ms <= awaited.deadline_ms(spec)
             });
-            if may_hide_report && !has_started_since && awaited.excuse_count < EXCUSES_MAX {
+            if may_hide_report && !has_started_since && awaited.runs_missed_in_outages < EXCUSES_MAX
+            {
                 awaited = Self {
                     due_ms: spec.schedule.next_ms(outage.end_ms)?,
                     started_ms: awaited.started_ms.filter(|&started_ms| started_ms > outage.end_ms),
-                    excuse_count: awaited.excuse_count + 1,
+                    runs_missed_in_outages: awaited.runs_missed_in_outages + 1,
                 };
                 // When the lost report came is not known, nor therefore when the next will.
                 lead_ms = spec.schedule.every_ms.unwrap_or(0);

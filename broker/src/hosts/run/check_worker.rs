@@ -71,16 +71,17 @@ fn run_check(
 
     let mut failure = None;
     for address in addresses {
-        let patience = if failure.is_none() {
+        let timeout = if failure.is_none() {
             share
         } else {
             share.min(deadline.saturating_duration_since(monotonic()))
         };
-        if patience.is_zero() {
+        if timeout.is_zero() {
             break;
         }
         let scripts = config.scripts.as_deref();
-        let probe = ProbeTarget { name: &job.name, address, patience, scripts, clock: monotonic };
+        let probe =
+            ProbeTarget { name: &job.name, address, patience: timeout, scripts, clock: monotonic };
         match probe.try_noting_redirect(&job.check) {
             Ok(redirect) => return Ok(redirect),
             Err(why) => failure = failure.or(Some(why)),

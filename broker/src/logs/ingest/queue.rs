@@ -5,7 +5,7 @@
 
 use super::copied::CopiedPositions;
 use super::counts::LogIngestCounts;
-use crate::system::soundness::Soundness;
+use crate::system::broker_health::BrokerHealth;
 use crate::system::threads::{WakeSignal, lock};
 use bytes::Bytes;
 use std::collections::VecDeque;
@@ -69,7 +69,7 @@ struct SharedLogQueue {
     crowd: WakeSignal,
     counts: LogIngestCounts,
     copied: CopiedPositions,
-    soundness: Soundness,
+    health: BrokerHealth,
 }
 
 #[derive(Debug, Default)]
@@ -82,9 +82,9 @@ struct LogQueueState {
 }
 
 impl LogIngest {
-    /// Makes a queue that takes entries only while `soundness` allows writes.
-    pub(crate) fn new(soundness: Soundness) -> Self {
-        Self(Arc::new(SharedLogQueue { soundness, ..SharedLogQueue::default() }))
+    /// Makes a queue that takes entries only while `health` allows writes.
+    pub(crate) fn new(health: BrokerHealth) -> Self {
+        Self(Arc::new(SharedLogQueue { health, ..SharedLogQueue::default() }))
     }
 
     /// Queues a job, or returns it if the queue is full.
@@ -99,7 +99,7 @@ impl LogIngest {
     /// Queues a payload, and waits until it is committed or has failed.
     pub(crate) fn write(&self, payload: LogPayload) -> LogReply {
         if !matches!(payload, LogPayload::Seal)
-            && let Err(why) = self.0.soundness.check_writable()
+            && let Err(why) = self.0.health.check_writable()
         {
             return LogReply::Retry(why);
         }
@@ -173,7 +173,7 @@ impl LogIngest {
 
     fn submit(&self, job: LogJob) {
         let mut state = lock(&self.0.state);
-        let refusal = self.0.soundness.refusal().filter(|_| job.payload.adds_lines());
+        let refusal = self.0.health.refusal().filter(|_| job.payload.adds_lines());
         if let Some(why) = state.is_stopped.then(|| STOPPING.to_owned()).or(refusal) {
             drop(state);
             return (job.reply)(LogReply::Retry(why));

@@ -11,7 +11,7 @@ use crate::logs::redis::gated_writer::GatedLogWriter;
 use crate::logs::reply_gate::LogReplyGate;
 use crate::logs::settings::LogSettings;
 use crate::storage::copy_gate::CopyGate;
-use crate::system::soundness::Soundness;
+use crate::system::broker_health::BrokerHealth;
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ pub(crate) struct LogWriteLoop {
     pub(crate) pipelines: Option<Arc<LogPipelines>>,
     pub(crate) labeler: Option<RunLabeler>,
     /// Is told when a commit fails, so that a cluster can move the shards.
-    pub(crate) soundness: Soundness,
+    pub(crate) health: BrokerHealth,
     /// The limited scopes of all users and keys.
     pub(crate) reader_scopes: Vec<LabelScope>,
     demotion: LabelDemotion,
@@ -63,7 +63,7 @@ impl LogWriteLoop {
             pipelines: None,
             reader_scopes: Vec::new(),
             labeler: None,
-            soundness: Soundness::default(),
+            health: BrokerHealth::default(),
             decompressor: zstd::zstd_safe::DCtx::create(),
             decompressed: Vec::new(),
             group_bytes: 0,
@@ -118,7 +118,7 @@ impl LogWriteLoop {
 
         let mut committed = self.writer.commit();
         if committed.is_err() {
-            self.soundness.disk().note_refused_logs();
+            self.health.disk().note_refused_logs();
         }
         if wants_seal {
             committed = committed.and_then(|()| self.writer.seal_now());

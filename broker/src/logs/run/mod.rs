@@ -54,7 +54,7 @@ pub(crate) fn start(
     let ingest = services.ingest.clone();
     let mut writer = LogWriteLoop::new(writer, ingest.clone(), &services.settings);
     writer.labeler = labeler;
-    writer.soundness = parts.soundness.clone();
+    writer.health = parts.health.clone();
     writer.pipelines = Some(Arc::clone(&services.pipelines));
     let settings = Arc::clone(&services.live_settings);
     writer.wait_for_redis(Arc::clone(&services.redis));

@@ -11,7 +11,7 @@ use strobe_promql::CallerHandle;
 use strobe_wire::message::ApiResponse;
 
 pub(crate) fn page(call: &ServiceCall<'_, MetricServices>) -> Result<ApiResponse, ServiceError> {
-    let own_gap = call.services.writes.soundness.peer_warning();
+    let own_gap = call.services.writes.health.peer_warning();
     Ok(answer(&call.services.queries, &call.request.body, own_gap, call.caller))
 }
 

@@ -55,7 +55,7 @@ pub(crate) fn start(parts: &BrokerParts, writes: &Arc<WriteService>) -> Result<(
         let text = server.receive(wait);
         wait = if text.is_empty() && server.ready.is_empty() { POLL_WAIT } else { Duration::ZERO };
         let mistake =
-            writes.route_lines_patiently(graphite::decode(&text, wall_ms()), &origin, &stopping);
+            writes.route_lines_with_retries(graphite::decode(&text, wall_ms()), &origin, &stopping);
         server.complaint = server.complaint.take().or(mistake);
 
         if wall_ms().abs_diff(reported_ms) >= REPORT_EVERY_MS {

@@ -42,7 +42,7 @@ pub(crate) fn start(
     let (sender, events) = channel();
     let waker = Arc::clone(&parts.waker);
     let copy_gate = Arc::clone(&parts.copy_gate);
-    let soundness = parts.soundness.clone();
+    let health = parts.health.clone();
     let commit_period = Arc::new(Mutex::new(writer.commit_period()));
     let published = Arc::clone(&commit_period);
     parts.threads.spawn("strobe-writer", move || {
@@ -50,7 +50,7 @@ pub(crate) fn start(
             *lock(&published) = period;
             wake(&waker);
         };
-        run(writer, &commands, &sender, &wake_network, &copy_gate, soundness.disk());
+        run(writer, &commands, &sender, &wake_network, &copy_gate, health.disk());
     })?;
     Ok(WriterReports { events, commit_period })
 }
@@ -88,7 +88,7 @@ fn run(
             continue;
         }
 
-        // A handover may take minutes on a sound disk.
+        // A handover may take minutes on a healthy disk.
         if writer.has_admin_tasks() {
             disk.writer.end_step();
         }

@@ -82,8 +82,8 @@ impl ArchiveFolders {
         let Some(folder) = self.0.iter().find(|folder| folder.id == id) else {
             return "-".to_owned();
         };
-        match self.heir_of(folder) {
-            Some(heir) => format!("replaced by {heir}"),
+        match self.successor_of(folder) {
+            Some(successor) => format!("replaced by {successor}"),
             None if self.has_left(folder) => "left its cluster".to_owned(),
             None => "current".to_owned(),
         }
@@ -115,15 +115,15 @@ impl ArchiveFolders {
     }
 
     pub(super) fn current(&self) -> impl Iterator<Item = &KnownFolder> {
-        self.0.iter().filter(|folder| self.heir_of(folder).is_none() && !self.has_left(folder))
+        self.0.iter().filter(|folder| self.successor_of(folder).is_none() && !self.has_left(folder))
     }
 
-    fn heir_of(&self, folder: &KnownFolder) -> Option<FolderId> {
+    fn successor_of(&self, folder: &KnownFolder) -> Option<FolderId> {
         self.0
             .iter()
-            .filter(|other| other.is_heir_of(folder))
-            .max_by_key(|heir| heir.made_ms)
-            .map(|heir| heir.id)
+            .filter(|other| other.is_successor_of(folder))
+            .max_by_key(|successor| successor.made_ms)
+            .map(|successor| successor.id)
     }
 
     fn has_left(&self, folder: &KnownFolder) -> bool {
@@ -183,14 +183,14 @@ impl ArchiveFolders {
         let own = new_names
             .into_iter()
             .zip(unnamed)
-            .filter(|(seed, folder)| *seed == name && self.heir_of(folder).is_none());
+            .filter(|(seed, folder)| *seed == name && self.successor_of(folder).is_none());
         own.map(|(_, folder)| folder).collect()
     }
 }
 
 impl KnownFolder {
     /// A folder that was written to after the restore was not replaced: that was a rehearsal, or a clone.
-    fn is_heir_of(&self, earlier: &Self) -> bool {
+    fn is_successor_of(&self, earlier: &Self) -> bool {
         let (own, its) = (&self.origin, &earlier.origin);
         let is_its_broker = |member: &Option<BackupOrigin>| match (member, &its.cluster) {
             (Some(a), Some(b)) => a.cluster == b.cluster && a.broker == b.broker,
@@ -283,9 +283,9 @@ mod tests {
         assert_eq!([choice(&folders, "z", ""), choice(&folders, "z", "y z")], [None; 2]);
         assert_eq!(choice(&folders, "y", "b y z"), Some(id(1)));
 
-        let mut heir = member(5, 300, "new", 1, "y");
-        heir.origin.replaces.insert(id(1), 200);
-        folders.0.push(heir);
+        let mut successor = member(5, 300, "new", 1, "y");
+        successor.origin.replaces.insert(id(1), 200);
+        folders.0.push(successor);
         assert_eq!(folders.state_of(id(1)), format!("replaced by {}", id(5)));
         assert_eq!(
             [choice(&folders, "y", "b y z"), choice(&folders, "z", "b y z")],

@@ -5,7 +5,7 @@ use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
 use crate::operations::OperationServices;
 use crate::storage::state_dir::LOST_STORE_FILE;
-use crate::system::soundness::BrokerFault;
+use crate::system::broker_health::BrokerFault;
 
 pub(super) fn resume(call: &ServiceCall<'_, OperationServices>) -> Result<PlainText, ServiceError> {
     call.services.health.expiry.resume().map(PlainText)
@@ -18,7 +18,7 @@ pub(super) fn forget_losses(
     let store = &health.store;
     let has_lost_store =
         std::fs::remove_file(call.services.cluster.config.dir.join(LOST_STORE_FILE)).is_ok();
-    health.peers.soundness.set(BrokerFault::LostStore, false);
+    health.peers.health.set(BrokerFault::LostStore, false);
     let forgotten = store.forget_missing_segments().map_err(ServiceError::unavailable)?;
     let had_gap = health.restore_gap.forget().map_err(ServiceError::unavailable)?;
     let others = match (has_lost_store, health.missing_log_segments().is_empty()) {

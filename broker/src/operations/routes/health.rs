@@ -17,10 +17,10 @@ pub(crate) fn ready(
     call: &ServiceCall<'_, OperationServices>,
 ) -> Result<ApiResponse, ServiceError> {
     let health = &call.services.health;
-    if let Some(why) = health.peers.soundness.refusal().or_else(|| lock(&health.unready).clone()) {
+    if let Some(why) = health.peers.health.refusal().or_else(|| lock(&health.unready).clone()) {
         return Ok(response::text_with_status(503, &format!("Strobe is not ready: {why}.")));
     }
-    if health.peers.soundness.disk().writer.is_stalled() {
+    if health.peers.health.disk().writer.is_stalled() {
         return Ok(response::text_with_status(
             503,
             "Strobe is not ready: its disk is not responding.",

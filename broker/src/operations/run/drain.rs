@@ -45,7 +45,7 @@ struct DrainLoop {
     logs: Arc<LogHandover>,
     adopted: Option<AdoptedSegments>,
     /// The brokers of which the cluster has recorded that they took over data.
-    heirs: Vec<u64>,
+    successors: Vec<u64>,
     /// Whether writes are refused for good.
     is_closed: bool,
     /// When its samples were first found handed over. Its outputs have to get that far.
@@ -80,7 +80,7 @@ pub(crate) fn start(parts: &BrokerParts, services: &OperationServices) -> Result
         writes: Arc::clone(&services.writes),
         logs: Arc::clone(&services.log_handover),
         adopted: None,
-        heirs: Vec::new(),
+        successors: Vec::new(),
         is_closed: false,
         handed_over_ms: None,
         rounds_before: None,
@@ -188,12 +188,12 @@ impl DrainLoop {
         }
 
         // This broker's own copy goes when it leaves.
-        let heirs: Vec<u64> = self.logs.receiver().into_iter().chain([successor]).collect();
-        if self.heirs != heirs {
-            self.health.copies.note_adoptions(&heirs)?;
-            self.heirs = heirs;
+        let successors: Vec<u64> = self.logs.receiver().into_iter().chain([successor]).collect();
+        if self.successors != successors {
+            self.health.copies.note_adoptions(&successors)?;
+            self.successors = successors;
         }
-        self.health.copies.check_copied(&self.heirs)?;
+        self.health.copies.check_copied(&self.successors)?;
         self.health.forwarding.check_sent(*self.handed_over_ms.get_or_insert_with(wall_ms))?;
 
         log::warn!("this broker's data has been handed over: leaving the cluster");

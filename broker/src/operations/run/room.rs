@@ -16,7 +16,7 @@ pub(super) fn start(parts: &BrokerParts) -> Result<(), BrokerError> {
         let since = std::mem::replace(&mut looked_at, monotonic());
         let elapsed_ms = elapsed_ms(since).min(ELAPSED_MS_MAX);
         match own.peers.members().is_empty() {
-            true => own.soundness.disk().set_room(StorageRoom::Ample),
+            true => own.health.disk().set_room(StorageRoom::Ample),
             false => look(&own, &mut watch, elapsed_ms),
         }
         LOOK_EVERY
@@ -24,7 +24,7 @@ pub(super) fn start(parts: &BrokerParts) -> Result<(), BrokerError> {
 }
 
 fn look(parts: &BrokerParts, watch: &mut RoomWatch, elapsed_ms: u64) {
-    let disk = parts.soundness.disk();
+    let disk = parts.health.disk();
     let is_storing = disk.is_storing();
 
     // A disk that hangs is not asked, and one that cannot say has no room.

@@ -20,7 +20,7 @@ struct PodLabels {
     names: BTreeSet<String>,
     pods: Arc<ResourceWatch>,
     /// Until then, pods' logs wait for the first list.
-    patient_until: Instant,
+    first_list_deadline: Instant,
     logged_error: Option<String>,
 }
 
@@ -46,8 +46,12 @@ pub(crate) fn start(settings: &Settings) -> Option<RunLabeler> {
     let pods = ResourceWatch::shared(WatchedResource::pods(server));
     lock(&pods.state).keeps_deleted = true;
 
-    let mut labels =
-        PodLabels { names, pods, patient_until: monotonic() + PATIENCE, logged_error: None };
+    let mut labels = PodLabels {
+        names,
+        pods,
+        first_list_deadline: monotonic() + FIRST_LIST_TIMEOUT,
+        logged_error: None,
+    };
     Some(RunLabeler(Box::new(move |run| labels.add_to(run))))
 }
 
@@ -86,7 +90,7 @@ impl PodLabels {
                 .for_each(|why| log::warn!("the logs of new pods lack their labels: {why}"));
             self.logged_error.clone_from(&state.error);
         }
-        if state.revision == 0 && monotonic() < self.patient_until {
+        if state.revision == 0 && monotonic() < self.first_list_deadline {
             return Err(LogReply::Retry(LABELS_AWAITED.to_owned()));
         }
 
@@ -115,4 +119,4 @@ fn find<'a>(state: &'a WatchState, key: &str, path: &str) -> Option<&'a PackedLa
         .or_else(|| deleted.next().map(|it| it.1))
 }
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const FIRST_LIST_TIMEOUT: Duration = Duration::from_secs(60);

@@ -127,7 +127,7 @@ impl NetworkLoop {
             if publish_at <= now {
                 publish_at = now + PUBLISH_EVERY;
                 let mut counts = SessionCounts { turned_at: Some(now), ..self.sessions.counts() };
-                counts.storing &= !self.peers.soundness.disk().writer.is_stalled();
+                counts.storing &= !self.peers.health.disk().writer.is_stalled();
                 self.settings.on_timeout(now, counts.storing);
                 self.health.publish_net_counts(counts);
                 self.health.publish_links(self.sessions.peer_links(now));

@@ -26,7 +26,7 @@ impl AlertDispatcher {
 
     pub(super) fn on_failure(&mut self, number: u64, entry: &DeliveryEntry) {
         let channel = self.config.channels.channel(&entry.channel);
-        let patience_ms = channel.map_or(0, |channel| channel.failing_after_ms);
+        let timeout_ms = channel.map_or(0, |channel| channel.failing_after_ms);
         let key = self.queue_keys[&number];
         let queue = self.queues.entry(key).or_default();
         queue.health.failure_count = queue.health.failure_count.saturating_add(1);
@@ -35,14 +35,14 @@ impl AlertDispatcher {
         // There is no point in waiting any longer if the service has asked for a longer pause.
         let blocked_until_ms = queue.health.paused_until_ms.unwrap_or(self.now_ms).max(self.now_ms);
         let is_rejected = entry.status == DeliveryStatus::Rejected;
-        let is_down = !is_rejected && patience_ms <= blocked_until_ms - since_ms;
+        let is_down = !is_rejected && timeout_ms <= blocked_until_ms - since_ms;
 
         // One message can also fail for good while the others get through.
         let mut stuck = Vec::new();
         if is_down {
             stuck.extend(queue.messages.range(queue.fallback_from..).map(|(number, _)| *number));
             queue.fallback_from = self.next_message_number;
-        } else if is_rejected || patience_ms <= (1..entry.attempt).map(retry_wait_ms).sum::<i64>() {
+        } else if is_rejected || timeout_ms <= (1..entry.attempt).map(retry_wait_ms).sum::<i64>() {
             stuck.extend(queue.lane(queue.messages[&number].group));
         }
 

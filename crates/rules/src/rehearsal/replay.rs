@@ -48,7 +48,7 @@ struct SteppedRule {
     state: RuleGroupState,
     cadence: RuleCadence,
     /// Whether the same series always give the same alerts, and nothing reads its `ALERTS`.
-    can_rest: bool,
+    can_be_idle: bool,
 }
 
 pub(super) fn replay(
@@ -67,7 +67,7 @@ pub(super) fn replay(
     for &index in &plan.stepped {
         let (planned, definition) = (&plan.rules[index], plan.replayed_definition(index));
         let mut rule = SteppedRule::new(planned, definition, scope.step_ms, &request.settings);
-        rule.can_rest &= !plan.has_feedback;
+        rule.can_be_idle &= !plan.has_feedback;
         due.push(Reverse((
             next_multiple(scope.first_ms(planned), rule.cadence.step_ms),
             rules.len(),
@@ -82,7 +82,7 @@ pub(super) fn replay(
         let (rule, index) = (&mut rules[position], plan.stepped[position]);
         due.push(Reverse((now_ms + rule.cadence.step_ms, position)));
         source.cadence = rule.cadence;
-        if rule.is_resting(&source, now_ms) {
+        if rule.is_idle(&source, now_ms) {
             continue;
         }
 
@@ -233,7 +233,7 @@ impl SteppedRule {
         definition.annotation_templates.clear();
         // A template can give the same series other labels, and so another alert, at any step. An end or a deferral
         // depends on other queries.
-        let can_rest = !definition.labels.0.values().any(|value| value.contains("{{"))
+        let can_be_idle = !definition.labels.0.values().any(|value| value.contains("{{"))
             && definition.end.is_none()
             && definition.deferrals.is_empty();
 
@@ -248,14 +248,14 @@ impl SteppedRule {
         };
         let cadence =
             RuleCadence { step_ms: planned.interval_ms.max(step_ms), offset_ms: *query_offset_ms };
-        Self { state: RuleGroupState::new(group, settings.clone()), cadence, can_rest }
+        Self { state: RuleGroupState::new(group, settings.clone()), cadence, can_be_idle }
     }
 
     /// Returns whether an evaluation would change nothing: the series are the same, and each has a firing alert.
-    fn is_resting(&self, source: &ReplaySource<'_>, now_ms: i64) -> bool {
+    fn is_idle(&self, source: &ReplaySource<'_>, now_ms: i64) -> bool {
         self.state.rules().iter().all(|rule| {
             let count = rule.alerts().count();
-            (self.can_rest || count == 0)
+            (self.can_be_idle || count == 0)
                 && source.steady_count(rule.definition().query(), now_ms - self.cadence.offset_ms)
                     == Some(count)
                 && rule.alerts().all(|it| {

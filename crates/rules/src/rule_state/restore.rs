@@ -31,7 +31,7 @@ struct InheritedAlert {
 }
 
 /// A rule that may take alerts over.
-struct HeirRule<'a> {
+struct SuccessorRule<'a> {
     rule: &'a mut RuleState,
     settings: &'a RuleSettings,
     is_default: bool,
@@ -76,20 +76,22 @@ impl InheritedState {
         now_ms: i64,
         source: &mut dyn RuleDataSource,
     ) -> Vec<ReportedAlert> {
-        let mut by_name = HashMap::<String, Vec<HeirRule<'_>>>::new();
+        let mut by_name = HashMap::<String, Vec<SuccessorRule<'_>>>::new();
         for RuleGroupState { rules, settings, group } in groups {
             let is_default = group.file == DEFAULT_RULES_NAME;
             for rule in rules {
                 let namesakes = by_name.entry(rule.definition.name.clone()).or_default();
-                namesakes.push(HeirRule { rule, settings, is_default });
+                namesakes.push(SuccessorRule { rule, settings, is_default });
             }
         }
 
         let mut ended_series = BTreeSet::new();
         for old in self.rules {
             let mut namesakes = by_name.get_mut(&old.definition.name).into_iter().flatten();
-            match namesakes.find(|heir| heir.rule.definition.id == old.definition.id) {
-                Some(heir) => (heir.rule.written, heir.rule.gap) = (old.written, old.gap),
+            match namesakes.find(|successor| successor.rule.definition.id == old.definition.id) {
+                Some(successor) => {
+                    (successor.rule.written, successor.rule.gap) = (old.written, old.gap);
+                }
                 None => ended_series.extend(old.written.iter().cloned()),
             }
         }
@@ -99,9 +101,10 @@ impl InheritedState {
             // A rule that has moved to another file or group has a new id, and is known by name and labels.
             let namesakes =
                 by_name.get_mut(inherited.alert.labels.value(ALERT_NAME)).into_iter().flatten();
-            let fitting = namesakes.filter(|heir| heir.could_continue(&inherited.alert));
-            let heir = fitting.min_by_key(|heir| heir.rule.definition.id != inherited.rule_id);
-            let Some(HeirRule { rule, settings, is_default }) = heir else {
+            let fitting = namesakes.filter(|successor| successor.could_continue(&inherited.alert));
+            let successor =
+                fitting.min_by_key(|successor| successor.rule.definition.id != inherited.rule_id);
+            let Some(SuccessorRule { rule, settings, is_default }) = successor else {
                 ended.extend(inherited.report.map(|report| end(report, now_ms)));
                 continue;
             };
@@ -123,7 +126,7 @@ impl InheritedState {
             for sample in
                 Arc::make_mut(&mut rule.alerts).entry(key).or_insert(inherited.alert).samples()
             {
-                // The heir continues this series, so it must not get a stale marker.
+                // The successor continues this series, so it must not get a stale marker.
                 ended_series.remove(&sample.labels);
                 Arc::make_mut(&mut rule.written).insert(sample.labels);
             }
@@ -224,7 +227,7 @@ impl InheritedAlert {
     }
 }
 
-impl HeirRule<'_> {
+impl SuccessorRule<'_> {
     fn could_continue(&self, alert: &ActiveAlert) -> bool {
         // An upgrade may have given a default rule another label.
         let may_lack_labels = self.is_default && alert.restored_ms.is_some();

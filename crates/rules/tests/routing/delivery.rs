@@ -129,9 +129,9 @@ fn the_fallback_is_not_told_again_with_each_rejection() {
 
 #[test]
 fn the_fallback_waits_as_long_as_the_channel_says() {
-    let mut world = TestWorld::new("route: {receiver: patient}");
-    world.answer("patient", Deferred).fire("A").until("11m").assert_told(&[
-        "10m33s b +A Sent here because the channel patient/webhook/0 is failing: Deferred",
+    let mut world = TestWorld::new("route: {receiver: tolerant}");
+    world.answer("tolerant", Deferred).fire("A").until("11m").assert_told(&[
+        "10m33s b +A Sent here because the channel tolerant/webhook/0 is failing: Deferred",
     ]);
 }
 

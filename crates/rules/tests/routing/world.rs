@@ -225,6 +225,6 @@ pub(crate) const RECEIVERS: &str = "receivers:
 - {name: spare, webhook_configs: [{<<: *hook, fallback_receiver: main}]}
 - {name: chat, slack_configs: [{api_url: 'http://127.0.0.1/secret', send_resolved: true}]}
 - {name: script, command_configs: [{command: repair}]}
-- {name: patient, webhook_configs: [{<<: *hook, fallback_receiver: b, failing_after: 10m}]}
+- {name: tolerant, webhook_configs: [{<<: *hook, fallback_receiver: b, failing_after: 10m}]}
 - {name: peer, alertmanager_configs: [*hook]}
 ";

@@ -23,8 +23,8 @@ use crate::spare_state::SpareState;
 use crate::wal::CopiedRange;
 use crate::wal::series_records::SeriesNumbering;
 use crate::write::head::SeriesSource;
+use crate::write::idle_directory::IdleDirectory;
 use crate::write::name_sizes::MemoryShares;
-use crate::write::rest_directory::RestDirectory;
 use crate::write::revision::{MetricWrites, Revision};
 use crate::write::spill::SpillFile;
 use crate::{StoreConfig, StoreCounts, StoreError, TimeRange};
@@ -68,7 +68,7 @@ pub(crate) struct StoreState {
     pub(crate) rolled_ms: [AtomicI64; 2],
     pub(crate) spill: SpillFile,
     pub(crate) schemas: SchemaCatalog,
-    pub(crate) directory: Arc<RestDirectory<SeriesSource>>,
+    pub(crate) directory: Arc<IdleDirectory<SeriesSource>>,
     pub(crate) block_cache: BlockCache,
     pub(crate) step_times_cache: BlockCache<GroupStepTimes>,
     pub(crate) lifetime_cache: BlockCache<ColumnLifetimes>,
@@ -258,7 +258,7 @@ impl StoreState {
         let mut state = source.write();
         state.filter.add_source_labels(&labels);
         (state.labels, state.layout) = (Arc::new(labels), Revision::next());
-        state.resting.list_again();
+        state.idle.list_again();
 
         // A host takes its history along to its new labels.
         if !state.is_empty() {
@@ -284,7 +284,7 @@ impl StoreState {
     pub(crate) fn index_guests(&self, source: &Arc<SeriesSource>, id: u64, schema: &Arc<Schema>) {
         let is_known = {
             let state = source.read();
-            state.sections.contains_key(&id) || state.resting.contains_key(&id)
+            state.sections.contains_key(&id) || state.idle.contains_key(&id)
         };
         if is_known || !SectionSchema::from(schema).has_guests() {
             return;
@@ -489,7 +489,7 @@ impl StoreState {
     ) -> bool {
         let Some(schema) = self.schemas.get(id) else { return false };
         self.index_guests(source, id, &schema);
-        source.write().widen_resting(id, &SectionSchema::Plain(schema), span);
+        source.write().widen_idle(id, &SectionSchema::Plain(schema), span);
         true
     }
 

@@ -68,7 +68,7 @@ impl ChurningFleet {
             is_replaced.then(|| std::mem::replace(&mut self.numbers[index], self.last_number));
 
         // A restarted agent that has a new certificate is let in only when its predecessor has left.
-        self.driver.hang_up(index, run::now() + PATIENCE);
+        self.driver.hang_up(index, run::now() + WAIT_TIMEOUT);
         self.run_until(run::now() + Duration::from_millis(20))?;
         let host = identity(&self.authority, self.numbers[index], self.last_number)?;
         self.driver.replace(index, host).map_err(Error::other)?;
@@ -142,12 +142,12 @@ impl ChurningFleet {
     }
 
     fn wait_for(&mut self, what: &str, is_done: impl Fn(&FleetDriver) -> bool) -> io::Result<()> {
-        let deadline = run::now() + PATIENCE;
+        let deadline = run::now() + WAIT_TIMEOUT;
         while !is_done(&self.driver) {
             if deadline < run::now() {
                 let (hour, reasons) = (self.hour, &self.driver.stats().reasons);
                 return Err(Error::other(format!(
-                    "in hour {hour}, not within {PATIENCE:?}: {what}; {reasons:?}"
+                    "in hour {hour}, not within {WAIT_TIMEOUT:?}: {what}; {reasons:?}"
                 )));
             }
             self.run_until(run::now() + Duration::from_millis(5))?;
@@ -182,6 +182,6 @@ fn schema(section: &str, label: &str, values: impl Iterator<Item = String>) -> S
 const CONTAINERS: usize = 8;
 /// Over half an hour of ticks, so that a full disk does not hold up the clock.
 const UNACKED_MAX: usize = 560;
-const PATIENCE: Duration = Duration::from_secs(60);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 /// Simulated agents renew nothing, so a renewal must not fall due within the week.
 const CERTIFICATE_S: u64 = 30 * 86_400;

@@ -1,7 +1,7 @@
 //! Each broker's data has a copy on another. The model test has more such faults, with rollups and deletions.
 
+mod health;
 pub(crate) mod site;
-mod soundness;
 
 use crate::model::lines::LineMap;
 use crate::support::redis::now_ms;

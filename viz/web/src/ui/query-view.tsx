@@ -47,10 +47,10 @@ function useKeptFocus() {
     ancestry.push(at as HTMLElement);
 
   useLayoutEffect(() => {
-    const heir = ancestry.find((element) => element.isConnected);
-    if (!heir || document.activeElement !== document.body) return;
-    if (heir !== ancestry[0]) heir.tabIndex = -1;
-    heir.focus({ preventScroll: true });
+    const successor = ancestry.find((element) => element.isConnected);
+    if (!successor || document.activeElement !== document.body) return;
+    if (successor !== ancestry[0]) successor.tabIndex = -1;
+    successor.focus({ preventScroll: true });
   });
   return root;
 }

@@ -25,7 +25,7 @@ const series = seriesOver({ toMs: PAST_MS, seconds: 3600, intervalS: 60 });
 const statOf = (page, title) => panelNamed(page, title).locator(".value-text", { hasText: /\d/ }).textContent();
 
 /** No panel has an error, or an option that is not supported. */
-async function expectSound(page) {
+async function expectHealthy(page) {
   await panelsDrawn(page);
   const problems = page.locator(".panel-problem, .panel-unsupported, .panel-warning, .panel-failure");
   assert.deepEqual(await problems.evaluateAll((all) => all.map((one) => one.ariaLabel ?? one.title)), []);
@@ -61,7 +61,7 @@ test("a dashboard of requests, errors and latency appears with its histogram, an
     const median = await promql(`histogram_quantile(0.5, sum by (le) (${rate("bucket")}))`, PAST_MS);
     assertShows(await statOf(page, "Median latency"), 1000 * median);
     await panelNamed(page, "Request rate").getByText("503").waitFor();
-    await expectSound(page);
+    await expectHealthy(page);
     await checkLayouts(page, "built-in-requests", ".panel-card .value-text");
 
     assert.equal(await button(page, "Edit").count(), 0);
@@ -103,7 +103,7 @@ test("so does one for an exponential histogram of OpenTelemetry, in milliseconds
     const median = await statOf(page, "Median latency");
     assertShows(median, await promql(`histogram_quantile(0.5, rate(${name}[5m]))`, toMs));
     assert.match(median, /ms$/);
-    await expectSound(page);
+    await expectHealthy(page);
   });
 });
 
@@ -123,7 +123,7 @@ test("the dashboard of hosts is there from the start, with the figures of the fl
   const act = async (page) => {
     await link(page.locator("main"), "Hosts").click();
     await panelNamed(page, "Memory used").getByText(HOST).waitFor();
-    await expectSound(page);
+    await expectHealthy(page);
     if (process.env.STROBE_SCREENS) await checkLayouts(page, "built-in-hosts", ".panel-card .value-text");
 
     await page.goto(`${strobe.url}/#/d/built-in:hosts?${WINDOW}&var-instance=plain-1`);
@@ -153,13 +153,13 @@ test("the dashboards of checks and of containers appear with their metrics", asy
     assertShows(await statOf(page, "Running"), await promql("count(container_last_seen)"));
     assertShows(await statOf(page, "Memory in use"), await promql("sum(container_memory_working_set_bytes)"));
     await panelNamed(page, "CPU throttling").getByText("api on web-1").waitFor();
-    await expectSound(page);
+    await expectHealthy(page);
     if (process.env.STROBE_SCREENS) await checkLayouts(page, "built-in-containers", ".panel-card .value-text");
 
     await page.goto(`${strobe.url}/#/d/built-in:probes?${WINDOW}`);
     assertShows(await statOf(page, "Down"), await promql("count(probe_success == 0)", PAST_MS));
     assertShows(await statOf(page, "Availability"), await promql("avg(avg_over_time(probe_success[1h]))", PAST_MS));
-    await expectSound(page);
+    await expectHealthy(page);
     if (process.env.STROBE_SCREENS) await checkLayouts(page, "built-in-probes", ".panel-card .value-text");
   };
   await visit("#/dashboards", act, { axe: true });

@@ -36,7 +36,7 @@ fn held_clients_are_reported_a_few_a_turn_with_what_they_have_sent() {
 fn clients_that_give_up_while_held_leave_nothing_behind() {
     const ROOM: usize = 4;
     let mut pair = holding_pair(ROOM);
-    let patient = connect_held(&mut pair);
+    let waiting = connect_held(&mut pair);
     for _ in 0..10 * ROOM {
         let conn = connect_held(&mut pair);
         pair.client.close(pair.now, conn, "no welcome");
@@ -49,7 +49,7 @@ fn clients_that_give_up_while_held_leave_nothing_behind() {
     pair.server.release_clients();
     pair.connected_at_server();
     assert_eq!((pair.server.poll(), pair.server.is_handshaking()), (None, false));
-    assert!(pair.client.rtt(patient).is_some());
+    assert!(pair.client.rtt(waiting).is_some());
 }
 
 #[test]

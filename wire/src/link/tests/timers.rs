@@ -38,14 +38,14 @@ struct Seldom {
 }
 
 impl Seldom {
-    fn new(patience: Option<Duration>) -> Self {
+    fn new(ack_delay: Option<Duration>) -> Self {
         let ca = authority();
         let mut pair = Pair::new(&server(&ca), &agent(&ca));
         let conn = pair.connect(&DialMode::With(Alpn::Agent));
         let (at_server, ..) = pair.connected_at_server();
         let stream = pair.client.open(conn).unwrap();
-        if let Some(patience) = patience {
-            pair.server.delay_acks(at_server, patience);
+        if let Some(ack_delay) = ack_delay {
+            pair.server.delay_acks(at_server, ack_delay);
         }
         // The path's MTU is found, and all of that acknowledged.
         let settled = pair.now + Duration::from_secs(3);
@@ -170,9 +170,9 @@ fn an_agent_that_looks_every_second_tick_is_not_asked_again() {
     }
 }
 
-/// Without patience a broker sends its acknowledgement again and again.
+/// Unless it allows for delayed acknowledgements, a broker sends its acknowledgement again and again.
 #[test]
-fn a_broker_without_patience_asks_again() {
+fn a_broker_that_allows_no_ack_delay_asks_again() {
     let mut seldom = Seldom::new(None);
     for _ in 0..5 {
         seldom.tick(true);

@@ -39,7 +39,7 @@ pub(crate) fn start(parts: &BrokerParts, services: &AlertingServices) -> Result<
         plane: Arc::clone(&parts.plane),
         registry: parts.registry.clone(),
         peers: Arc::clone(&services.alert_peers),
-        soundness: parts.soundness.clone(),
+        health: parts.health.clone(),
     };
     let ((jobs, job_queue), (event_sender, events)) = (channel(), channel());
     let worker = Arc::new(RuleWorker {

@@ -9,8 +9,8 @@ use crate::logs::query_service::{LogQueryCaller, LogQueryService};
 use crate::metrics::query_service::QueryService;
 use crate::metrics::write_service::WriteService;
 use crate::storage::registry::HostRegistry;
+use crate::system::broker_health::BrokerHealth;
 use crate::system::clock::{elapsed_ms, monotonic};
-use crate::system::soundness::Soundness;
 use crate::system::threads::lock;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -39,7 +39,7 @@ pub(super) struct RuleEnvironment {
     pub(super) plane: Arc<PlaneHandle>,
     pub(super) registry: HostRegistry,
     pub(super) peers: Arc<AlertPeerService>,
-    pub(super) soundness: Soundness,
+    pub(super) health: BrokerHealth,
 }
 
 /// The data source of one round. [`Self::flush`] has to be called at its end.
@@ -246,7 +246,7 @@ impl RuleEnvironment {
     pub(super) fn observe_outages(&self) -> Vec<DataOutage> {
         // The clocks are read under the lock, so that the watch never sees time go back for that reason.
         let mut watch = lock(&self.rules.outages);
-        watch.observe(self.peers.now(), self.soundness.disk().is_storing())
+        watch.observe(self.peers.now(), self.health.disk().is_storing())
     }
 
     /// Returns the hosts that were retired, removed or revoked.

@@ -67,7 +67,7 @@ impl TrustedAuthorities {
             Some(&check_path),
         )?;
         leaf.verify_is_valid_for_subject_name(offered.name)?;
-        if !parse(offered.leaf).is_ok_and(|leaf| unusual::may_shake_hands(&leaf)) {
+        if !parse(offered.leaf).is_ok_and(|leaf| unusual::key_usage_allows_tls(&leaf)) {
             return Err(webpki::Error::ExtensionValueInvalid);
         }
         self.issuers_in(&path, time)

@@ -38,7 +38,7 @@ pub(super) fn verify(
     let leaf = parse(offered.leaf)?;
     CertificateLife::of(&leaf).check(time)?;
 
-    let issuers = if roots.contains(offered.leaf) && !has_unknown_demand(&leaf) {
+    let issuers = if roots.contains(offered.leaf) && !has_unsupported_critical_extension(&leaf) {
         Vec::new()
     } else {
         let mut search = IssuerSearch {
@@ -54,7 +54,7 @@ pub(super) fn verify(
     };
 
     // Whoever trusts the certificate itself has accepted its key usage.
-    if !is_for_servers(&leaf) || !may_shake_hands(&leaf) && !issuers.is_empty() {
+    if !is_for_servers(&leaf) || !key_usage_allows_tls(&leaf) && !issuers.is_empty() {
         return Err(CertificateError::InvalidPurpose);
     }
     if !has_name(&leaf, offered.name) {
@@ -113,7 +113,7 @@ fn is_understood(certificate: &X509Certificate<'_>) -> bool {
     })
 }
 
-fn has_unknown_demand(certificate: &X509Certificate<'_>) -> bool {
+fn has_unsupported_critical_extension(certificate: &X509Certificate<'_>) -> bool {
     certificate
         .extensions()
         .iter()
@@ -147,10 +147,10 @@ pub(super) fn may_issue(
     is_authority
         && usage.is_none_or(|usage| usage.value.key_cert_sign())
         && is_for_servers(issuer)
-        && !has_unknown_demand(issuer)
+        && !has_unsupported_critical_extension(issuer)
 }
 
-pub(super) fn may_shake_hands(leaf: &X509Certificate<'_>) -> bool {
+pub(super) fn key_usage_allows_tls(leaf: &X509Certificate<'_>) -> bool {
     let is_for_others = leaf.extensions().iter().any(|extension| matches!(extension.parsed_extension(), ParsedExtension::NSCertType(kinds) if !kinds.ssl_server()));
     !is_for_others
         && leaf.key_usage().is_ok_and(|usage| {

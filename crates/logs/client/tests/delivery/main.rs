@@ -21,7 +21,8 @@ fn builder(dir: &Path) -> LoggerBuilder {
 /// With a spool, a flush ends at the first attempt that fails.
 #[track_caller]
 fn deliver(logger: &Logger) {
-    let outcome = (0..100).map(|_| logger.flush(PATIENCE)).find(|&it| it != FlushOutcome::Spooled);
+    let outcome =
+        (0..100).map(|_| logger.flush(WAIT_TIMEOUT)).find(|&it| it != FlushOutcome::Spooled);
     assert_eq!(outcome, Some(FlushOutcome::Delivered), "{:?}", logger.stats());
 }
 
@@ -93,7 +94,7 @@ fn blocking_threads_lose_nothing_through_lost_and_deferred_replies() {
             _ => AgentAction::Store,
         };
         let agent = FakeAgent::acting(dir.path(), actions);
-        let builder = builder(dir.path()).buffer_bytes(64 << 10).block_when_full(PATIENCE);
+        let builder = builder(dir.path()).buffer_bytes(64 << 10).block_when_full(WAIT_TIMEOUT);
         let logger = if has_spool { builder.spool(dir.path().join("spool")) } else { builder }
             .build()
             .unwrap();
@@ -129,7 +130,7 @@ fn in_an_outage_low_levels_are_dropped_first_counted_and_marked() {
         for _ in 0..40 {
             (0..200).for_each(|_| logger.log(Level::Debug, format_args!("{:400}", "noise"), &[]));
             logger.log(Level::Error, "it matters", &[]);
-            logger.flush(if has_spool { PATIENCE } else { Duration::from_millis(1) });
+            logger.flush(if has_spool { WAIT_TIMEOUT } else { Duration::from_millis(1) });
         }
         let agent = FakeAgent::start(dir.path());
         deliver(&logger);
@@ -160,7 +161,7 @@ fn the_next_logger_delivers_the_spool_with_its_old_labels() {
     };
     let first = open("1");
     first.log(Level::Info, "old", &[]);
-    assert_eq!(first.flush(PATIENCE), FlushOutcome::Spooled);
+    assert_eq!(first.flush(WAIT_TIMEOUT), FlushOutcome::Spooled);
     assert!(first.stats().delivery_error.unwrap().contains("--log-socket"));
     drop(first);
 
@@ -180,7 +181,7 @@ fn refused_records_are_counted_and_marked_and_hold_up_nothing() {
     });
     let logger = builder(dir.path()).build().unwrap();
     logger.log(Level::Info, "first", &[]);
-    logger.flush(PATIENCE);
+    logger.flush(WAIT_TIMEOUT);
     assert_eq!(logger.stats().refused, 1);
 
     for text in ["second", "third"] {
@@ -206,8 +207,8 @@ fn the_next_flush_reports_an_earlier_refusal_once() {
     while logger.stats().delivery_error.is_none() {
         std::thread::park_timeout(Duration::from_millis(1));
     }
-    assert_eq!(logger.flush(PATIENCE), FlushOutcome::Incomplete);
-    assert_eq!(logger.flush(PATIENCE), FlushOutcome::Delivered);
+    assert_eq!(logger.flush(WAIT_TIMEOUT), FlushOutcome::Incomplete);
+    assert_eq!(logger.flush(WAIT_TIMEOUT), FlushOutcome::Delivered);
 }
 
 /// A spool is also empty once its damage has been skipped, which is no delivery.
@@ -216,14 +217,14 @@ fn a_flush_reports_records_that_were_lost_in_the_spool() {
     let dir = tempdir().unwrap();
     let logger = builder(dir.path()).spool(dir.path().join("spool")).build().unwrap();
     logger.log(Level::Info, "lost", &[]);
-    assert_eq!(logger.flush(PATIENCE), FlushOutcome::Spooled);
+    assert_eq!(logger.flush(WAIT_TIMEOUT), FlushOutcome::Spooled);
     std::fs::rename(dir.path().join("spool"), dir.path().join("gone")).unwrap();
     while logger.stats().damaged == 0 {
         std::thread::park_timeout(Duration::from_millis(1));
     }
 
     let _agent = FakeAgent::start(dir.path());
-    assert_eq!(logger.flush(PATIENCE), FlushOutcome::Incomplete);
+    assert_eq!(logger.flush(WAIT_TIMEOUT), FlushOutcome::Incomplete);
     deliver(&logger);
 }
 
@@ -243,7 +244,7 @@ fn records_reach_the_spool_when_it_can_be_written_again() {
     assert_eq!(first.flush(Duration::from_millis(100)), FlushOutcome::Incomplete);
 
     std::fs::remove_file(&spool).unwrap();
-    assert_eq!(first.flush(PATIENCE), FlushOutcome::Spooled);
+    assert_eq!(first.flush(WAIT_TIMEOUT), FlushOutcome::Spooled);
     drop(first);
 
     let agent = FakeAgent::start(dir.path());
@@ -310,7 +311,7 @@ fn invalid_settings_say_what_is_expected() {
 fn exit_and_panic_flush() {
     if let Ok(ending) = std::env::var("STROBE_TEST_ENDING") {
         // As with `panic = "abort"`, nothing runs after the hooks.
-        let logger = Logger::builder("shop").exit_timeout(PATIENCE).build().unwrap();
+        let logger = Logger::builder("shop").exit_timeout(WAIT_TIMEOUT).build().unwrap();
         let hook = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |info| {
             hook(info);
@@ -382,4 +383,4 @@ fn an_event_has_the_fields_of_its_spans_and_the_innermost_wins() {
     assert_eq!(agent.records()[0].shown_fields(), expected);
 }
 
-const PATIENCE: Duration = Duration::from_secs(120);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(120);

@@ -99,7 +99,7 @@ fn follow_clock_back(maintenance: &mut Maintenance, now_ms: i64) {
     maintenance.retention_due_ms = at_most(maintenance.retention_due_ms, RETENTION_EVERY_MS);
     maintenance.rewrite_due_ms = at_most(maintenance.rewrite_due_ms, REWRITE_RETRY_MS);
     maintenance.rollup_retry_ms = at_most(maintenance.rollup_retry_ms, REWRITE_RETRY_MS);
-    maintenance.rest_due_ms = at_most(maintenance.rest_due_ms, REST_EVERY_MS);
+    maintenance.idle_check_due_ms = at_most(maintenance.idle_check_due_ms, IDLE_CHECK_EVERY_MS);
     maintenance.conversion_due_ms =
         maintenance.conversion_due_ms.map(|due_ms| at_most(due_ms, CONVERSION_RETRY_MS));
 }
@@ -255,9 +255,9 @@ fn due_retention(writer: &mut StoreWriter, now_ms: i64) -> Option<RetentionPass>
     }
 
     maintenance.retention_due_ms = now_ms + RETENTION_EVERY_MS;
-    let is_rest_due = maintenance.rest_due_ms <= now_ms;
-    if is_rest_due {
-        maintenance.rest_due_ms = now_ms + REST_EVERY_MS;
+    let is_idle_check_due = maintenance.idle_check_due_ms <= now_ms;
+    if is_idle_check_due {
+        maintenance.idle_check_due_ms = now_ms + IDLE_CHECK_EVERY_MS;
     }
     let rollup_inputs = maintenance.rollup.iter().flat_map(RollupJob::inputs);
     Some(RetentionPass {
@@ -267,7 +267,7 @@ fn due_retention(writer: &mut StoreWriter, now_ms: i64) -> Option<RetentionPass>
         wal_bytes: writer.journal.bytes(),
         unsealed_bytes: wal_unsealed(writer),
         wal_oldest: wal_oldest(writer),
-        is_rest_due,
+        is_idle_check_due,
     })
 }
 
@@ -577,7 +577,7 @@ const SEAL_MS: i64 = 600_000;
 /// Rows may come this late and still be in their block.
 const SEAL_DELAY_MS: i64 = 30_000;
 const RETENTION_EVERY_MS: i64 = 2_000;
-const REST_EVERY_MS: i64 = 60_000;
+const IDLE_CHECK_EVERY_MS: i64 = 60_000;
 const CONVERSION_LOOK_MS: i64 = 2_000;
 const CONVERSION_RETRY_MS: i64 = 60_000;
 const REWRITE_LOOK_MS: i64 = 5_000;

@@ -29,8 +29,8 @@ pub(super) struct RetentionPass {
     pub(super) are_rollups_failing: bool,
     /// The number of the oldest WAL file.
     pub(super) wal_oldest: u64,
-    /// Whether idle sections are put to rest, and unused groups leave the cache.
-    pub(super) is_rest_due: bool,
+    /// Whether unused sections are marked as idle, and unused groups leave the cache.
+    pub(super) is_idle_check_due: bool,
 }
 
 /// One round of removals.
@@ -73,7 +73,7 @@ impl RetentionPass {
         }
         super::cut_report::refresh(shared, self.now_ms);
         unload(&shared.segments(), LOADED_MAX, LOADED_BYTES_MAX);
-        if self.is_rest_due {
+        if self.is_idle_check_due {
             release_idle_memory(shared, self.now_ms);
         }
         measure_head(shared);
@@ -394,15 +394,15 @@ fn forget_expired_sections(shared: &StoreState, now_ms: i64, rollup_oldest_ms: O
     let mut used = HashSet::new();
     for source in shared.sources() {
         let mut state = source.write();
-        let SourceState { sections, resting, remote, .. } = &mut *state;
+        let SourceState { sections, idle, remote, .. } = &mut *state;
         let is_stored = |last_ms: i64| oldest.is_some_and(|oldest| oldest <= last_ms);
 
         // A section with unsealed rows stays however old they are, as the head has their only readable
         // copy.
         sections.retain(|_, section| section.has_unsealed() || is_stored(section.span.end_ms));
-        resting.retain(|section| is_stored(section.span.end_ms));
+        idle.retain(|section| is_stored(section.span.end_ms));
         remote.forget_missing_homes(sections);
-        used.extend(sections.keys().chain(resting.keys()).copied());
+        used.extend(sections.keys().chain(idle.keys()).copied());
         state.metrics_hash = state.metrics_hashes().fold(0, u64::wrapping_add);
     }
     shared.schemas.forget_unused(&used);
@@ -416,7 +416,9 @@ pub(super) fn oldest_sample_ms(segment: &Segment) -> i64 {
 /// Moves the schemas of ended series to the disk, and drops cached groups that nobody reads.
 fn release_idle_memory(shared: &StoreState, now_ms: i64) {
     for source in shared.sources() {
-        source.write().rest_idle_sections(now_ms.saturating_sub(REST_AFTER_MS), &shared.schemas);
+        source
+            .write()
+            .mark_unused_sections_idle(now_ms.saturating_sub(IDLE_AFTER_MS), &shared.schemas);
     }
     shared.forget_scores();
     let evicted_schemas = shared.schemas.evict_unreferenced();
@@ -437,7 +439,7 @@ const KEPT_OPEN_MAX: usize = 16;
 /// So many evicted schemas free megabytes, which are worth returning to the system.
 const MANY_SCHEMAS: usize = 256;
 /// Most queries are about the last hour.
-const REST_AFTER_MS: i64 = 3_600_000;
+const IDLE_AFTER_MS: i64 = 3_600_000;
 /// Segments whose files and indexes stay open.
 const LOADED_MAX: usize = 128;
 /// Bytes of their indexes.

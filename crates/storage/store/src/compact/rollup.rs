@@ -183,7 +183,7 @@ impl RollupJob {
         while self.step_work < WORK_PER_STEP {
             let Some(work) = self.remaining.pop() else { return Ok(true) };
 
-            // The schema is fetched only now, so that the queue keeps no resting schemas in memory.
+            // The schema is fetched only now, so that the queue keeps no idle schemas in memory.
             let schema =
                 shared.schema_of(&work.source, work.schema).ok_or_else(|| StoreError::Corrupt {
                     path: self.out.path().to_owned(),
@@ -371,10 +371,10 @@ fn queue_windows(
 ) {
     let state = source.read();
     let in_use = state.sections.iter().map(|(id, section)| (*id, section.span));
-    let resting = state.resting.iter().map(|(id, section)| (*id, section.span));
+    let idle = state.idle.iter().map(|(id, section)| (*id, section.span));
 
     let first = out.len();
-    for (id, span) in in_use.chain(resting) {
+    for (id, span) in in_use.chain(idle) {
         // A window excludes its start: a section that ends exactly there belongs to the previous one.
         let is_due =
             due.start_ms < due.end_ms && span.start_ms <= due.end_ms && due.start_ms < span.end_ms;

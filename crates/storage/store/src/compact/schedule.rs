@@ -47,8 +47,8 @@ pub(crate) struct Maintenance {
     pub(crate) windows_kept_through: Option<u64>,
     /// When retention and memory are checked next.
     pub(super) retention_due_ms: i64,
-    /// When idle sections are next put to rest.
-    pub(super) rest_due_ms: i64,
+    /// When unused sections are next marked as idle.
+    pub(super) idle_check_due_ms: i64,
     /// After a failure, nothing is tried before this time.
     pub(super) retry_ms: i64,
 }
@@ -108,7 +108,7 @@ impl Maintenance {
             sealed_wal_files: Vec::new(),
             windows_kept_through: None,
             retention_due_ms: now_ms,
-            rest_due_ms: now_ms,
+            idle_check_due_ms: now_ms,
             retry_ms: i64::MIN,
         }
     }

@@ -1,4 +1,4 @@
-//! Tells which resting sections cannot have a metric, so that their names need not be read from the disk.
+//! Tells which idle sections cannot have a metric, so that their names need not be read from the disk.
 
 /// A Bloom filter of metrics. With 20 of them, about 5 % of the lookups for another pass.
 #[derive(Clone, Copy, Debug, Default)]

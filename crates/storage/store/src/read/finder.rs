@@ -31,7 +31,7 @@ pub(crate) struct SeriesFinder<'a> {
     schemas: &'a SchemaCatalog,
     matchers: &'a [CompiledMatcher],
     range: TimeRange,
-    /// Takes the place of `range` for sections that do not rest.
+    /// Takes the place of `range` for sections that are not idle.
     active_range: TimeRange,
     series_max: usize,
     keeps_names: bool,
@@ -86,7 +86,7 @@ type VisitSection<'v> = dyn FnMut(&Arc<Labels>, SectionMatch) -> Result<(), Stor
 /// What satisfies all matchers in a schema.
 #[derive(Clone, Debug)]
 struct MatchingColumns {
-    /// For a resting section this is trimmed to the matches: a month's query of one process holds
+    /// For an idle section this is trimmed to the matches: a month's query of one process holds
     /// thousands.
     schema: SectionSchema,
     is_trimmed: bool,
@@ -98,7 +98,7 @@ struct MatchingColumns {
 struct CandidateSection {
     id: u64,
     span: TimeRange,
-    /// `None` if the section rests.
+    /// `None` if the section is idle.
     schema: Option<SectionSchema>,
     has_guests: bool,
 }
@@ -191,7 +191,7 @@ impl<'a> SeriesFinder<'a> {
         let state = source.read();
         let is_seen = |seen: &mut HashSet<u64>| {
             if !seen.contains(&state.metrics_hash)
-                && state.resting.len() <= COMPARED_SECTIONS_MAX
+                && state.idle.len() <= COMPARED_SECTIONS_MAX
                 && state.metrics_hashes().all(|hash| seen.contains(&hash))
             {
                 seen.insert(state.metrics_hash);
@@ -262,7 +262,7 @@ impl<'a> SeriesFinder<'a> {
         };
         self.check_limit(homeless.len())?;
 
-        // Resting schemas are read from the disk below, which must not block the writer.
+        // Idle schemas are read from the disk below, which must not block the writer.
         drop(state);
 
         if !homeless.is_empty() {
@@ -273,7 +273,7 @@ impl<'a> SeriesFinder<'a> {
             // Guests are tested against all matchers, with the source's labels as a fallback, so their
             // result cannot be reused for another source.
             let is_shared = is_shared && !has_guests;
-            let resting = schema.is_none();
+            let is_idle = schema.is_none();
             let found = match self.known.get(&id).filter(|_| is_shared) {
                 Some(found) => found.clone(),
                 None => {
@@ -289,11 +289,11 @@ impl<'a> SeriesFinder<'a> {
                     let columns =
                         matching(&schema, if has_guests { &all } else { &rest }, &source_labels);
                     let found = MatchingColumns { schema, is_trimmed: false, columns };
-                    if resting { found.trimmed() } else { found }
+                    if is_idle { found.trimmed() } else { found }
                 }
             };
 
-            if is_shared && (self.keeps_names || !resting || found.columns.is_empty()) {
+            if is_shared && (self.keeps_names || !is_idle || found.columns.is_empty()) {
                 self.known.entry(id).or_insert_with(|| found.clone());
             }
             if !found.columns.is_empty() {
@@ -468,22 +468,22 @@ fn candidates(
     }
 
     let in_use = all.len();
-    for (&id, resting) in state.resting.unlisted(finder.listed_before) {
-        if overlaps(finder.range, resting.span)
-            && resting.metrics.may_have_all(finder.required.metric)
-            && (resting.has_guests || !is_refused)
-            && is_new(resting.metrics_hash)
+    for (&id, idle) in state.idle.unlisted(finder.listed_before) {
+        if overlaps(finder.range, idle.span)
+            && idle.metrics.may_have_all(finder.required.metric)
+            && (idle.has_guests || !is_refused)
+            && is_new(idle.metrics_hash)
         {
             all.push(CandidateSection {
                 id,
-                span: resting.span,
+                span: idle.span,
                 schema: None,
-                has_guests: resting.has_guests,
+                has_guests: idle.has_guests,
             });
         }
     }
 
-    // Paging needs the same order even if a section goes to rest between two pages.
+    // Paging needs the same order even if a section becomes idle between two pages.
     if in_use < all.len() {
         all.sort_unstable_by_key(|candidate| candidate.id);
     }
@@ -542,5 +542,5 @@ fn locate(sections: &[SectionMatch]) -> Vec<SeriesLocation> {
     all
 }
 
-/// A source with more resting sections is visited sooner than its metrics are compared.
+/// A source with more idle sections is visited sooner than its metrics are compared.
 const COMPARED_SECTIONS_MAX: usize = 64;

@@ -244,7 +244,7 @@ impl FollowedPart {
         }
         Ok(columns.keys().all(|id| match state.sections.get(id) {
             Some(section) => section.sealed_ms < range.start_ms,
-            None => state.resting.get(id).is_none_or(|it| it.span.end_ms < range.start_ms),
+            None => state.idle.get(id).is_none_or(|it| it.span.end_ms < range.start_ms),
         }))
     }
 
@@ -280,9 +280,9 @@ fn section_mark(state: &SourceState, id: u64, follows_staging: bool) -> WriteMar
         // A fold only moves samples that staging has reported already.
         Some(section) if follows_staging && section.is_remote() => WriteMark::default(),
         Some(section) => WriteMark { revision: section.revision, end_ms: section.span.end_ms },
-        None => state.resting.get(&id).map_or_else(WriteMark::default, |resting| WriteMark {
-            revision: resting.revision,
-            end_ms: resting.span.end_ms,
+        None => state.idle.get(&id).map_or_else(WriteMark::default, |idle| WriteMark {
+            revision: idle.revision,
+            end_ms: idle.span.end_ms,
         }),
     }
 }

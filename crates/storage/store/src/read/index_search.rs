@@ -1,4 +1,4 @@
-//! Finds series among the sections of the [`crate::write::rest_directory`], by the indexes of their groups.
+//! Finds series among the sections of the [`crate::write::idle_directory`], by the indexes of their groups.
 //!
 //! An index is made when a query first needs a good part of its group, and is kept while there is room. A narrower
 //! query, or one that finds no room, indexes just the sections that may match, and drops that again.
@@ -9,7 +9,7 @@ use crate::labels::{INSTANCE, METRIC_NAME};
 use crate::names::SeriesSet;
 use crate::names::name_index::{NameIndex, NameIndexBuilder};
 use crate::write::head::SeriesSource;
-use crate::write::rest_directory::{DirectorySnapshot, ListedSection, SectionGroup};
+use crate::write::idle_directory::{DirectorySnapshot, ListedSection, SectionGroup};
 use crate::write::revision::Revision;
 use crate::{Store, StoreError, TimeRange};
 use foldhash::HashSet;
@@ -41,7 +41,7 @@ impl Store {
 
         // The few sections of one instance are found soonest in its sources.
         let sources = self.sources_for(matchers);
-        if sources.iter().map(|source| source.read().resting.listed_count()).sum::<usize>()
+        if sources.iter().map(|source| source.read().idle.listed_count()).sum::<usize>()
             <= FEW_SECTIONS
         {
             return DirectorySnapshot {

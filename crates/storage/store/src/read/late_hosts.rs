@@ -92,7 +92,7 @@ fn last_row_ms(state: &SourceState) -> Option<i64> {
         return None;
     }
     let active = state.sections.values().filter(|section| !section.is_remote());
-    let resting = state.resting.values().filter(|section| !section.is_remote);
-    let spans = active.map(|section| section.span).chain(resting.map(|section| section.span));
+    let idle = state.idle.values().filter(|section| !section.is_remote);
+    let spans = active.map(|section| section.span).chain(idle.map(|section| section.span));
     spans.map(|span| span.end_ms).max()
 }

@@ -113,7 +113,7 @@ fn merge_repeats(locations: &mut Vec<SeriesLocation>) {
         first.span = first.span.joined(repeat.span);
     }
 
-    // A section that has woken or gone to rest during the search is found twice.
+    // A section that has woken or become idle during the search is found twice.
     let mut is_first = firsts.iter().enumerate().map(|(at, first)| at == *first);
     locations.retain_mut(|location| {
         location.sections.sort_unstable();

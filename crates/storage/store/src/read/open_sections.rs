@@ -40,7 +40,7 @@ pub(super) struct OpenSection {
     pub(super) series: Vec<(String, Vec<(String, String)>)>,
 }
 
-/// The state of one of an agent's periodic sections, active or resting.
+/// The state of one of an agent's periodic sections, active or idle.
 #[derive(Debug)]
 pub(super) struct AgentSection {
     pub(super) id: u64,
@@ -108,14 +108,14 @@ impl Store {
         let Some(source) = self.shared.known_source(host) else { return Vec::new() };
         let state = source.read();
         let mut sections = active_sections(&state, since_ms);
-        let resting = state.resting.iter().map(|(id, section)| (*id, *section));
-        let resting: Vec<_> = resting
+        let idle = state.idle.iter().map(|(id, section)| (*id, *section));
+        let idle: Vec<_> = idle
             .filter(|(_, section)| !section.is_remote && section.span.end_ms >= since_ms)
             .collect();
 
-        // Resting schemas are read from the disk, which must not block the writer.
+        // Idle schemas are read from the disk, which must not block the writer.
         drop(state);
-        for (id, section) in resting {
+        for (id, section) in idle {
             // The catalog logs a schema that it cannot read, and queries do not find its series either.
             let Some(schema) = self.shared.schemas.get(id) else { continue };
             sections.push(AgentSection {

@@ -46,7 +46,6 @@ fn sections_filled_since(state: &SourceState, since: Revision, bounds: TimeRange
     };
     let active =
         state.sections.iter().filter(|(_, it)| it.is_remote() && is_filled(it.revision, it.span));
-    let resting =
-        state.resting.iter().filter(|(_, it)| it.is_remote && is_filled(it.revision, it.span));
-    active.map(|(id, _)| *id).chain(resting.map(|(id, _)| *id)).collect()
+    let idle = state.idle.iter().filter(|(_, it)| it.is_remote && is_filled(it.revision, it.span));
+    active.map(|(id, _)| *id).chain(idle.map(|(id, _)| *id)).collect()
 }

@@ -118,7 +118,7 @@ impl RedisCatalog {
             // The ids are copied, so that the source is not locked while Redis is waited for.
             let fresh: Vec<u64> = {
                 let state = source.read();
-                let all = state.sections.keys().chain(state.resting.keys()).copied();
+                let all = state.sections.keys().chain(state.idle.keys()).copied();
                 all.filter(|id| written.insert(*id)).collect()
             };
             for id in fresh {
@@ -325,7 +325,7 @@ impl RedisCatalog {
             for (id, answer) in chunk.iter().zip(link.query(&batch)?) {
                 // If a schema has expired or does not match its id, its blocks stay unread.
                 if let Some(schema) = self.open_schema(*id, answer)? {
-                    schemas.add_resting(&schema);
+                    schemas.add_idle(&schema);
                 }
             }
         }

@@ -102,7 +102,7 @@ impl ConversionParts<'_> {
         {
             let source = self.shared.source(source);
             let state = source.read();
-            ids.extend(state.sections.keys().chain(state.resting.keys()));
+            ids.extend(state.sections.keys().chain(state.idle.keys()));
         }
 
         for id in &ids - done {

@@ -138,14 +138,14 @@ impl RedisMirror {
         let state = source.read();
         let sealed = state.sections.iter().filter(|(_, section)| !section.has_unsealed());
         let sealed = sealed.map(|(id, section)| (*id, section.span));
-        let resting = state.resting.iter().map(|(id, section)| (*id, section.span));
+        let idle = state.idle.iter().map(|(id, section)| (*id, section.span));
 
         let is_found = |id: &u64| {
             let has_labels = found.has_labels || state.labels.0.is_empty();
             let has_section = found.sections.contains_key(id) && !expired.contains(id);
             found.host.is_listed && has_labels && has_section
         };
-        let lacking = sealed.chain(resting).filter(|(id, span)| !span.is_empty() && !is_found(id));
+        let lacking = sealed.chain(idle).filter(|(id, span)| !span.is_empty() && !is_found(id));
         let entries = lacking.map(|(schema, span)| FooterEntry {
             source: source.id,
             schema,

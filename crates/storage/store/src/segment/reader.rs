@@ -194,7 +194,7 @@ impl Segment {
 
             let chunk = read_chunk(file, at, file.bytes()).filter(|chunk| chunk.kind == SCHEMA);
             match chunk.and_then(|chunk| take_schema(&chunk.payload).ok()) {
-                Some(schema) if schema.id().0 == id => known.add_resting(&schema),
+                Some(schema) if schema.id().0 == id => known.add_idle(&schema),
                 _ => damage.push(format!(
                     "{} at byte {at}: a series list is damaged; its blocks are readable only if another \
                      file has the list",

@@ -1,7 +1,7 @@
 //! All schemas of a store: those in use are in memory, the others in a file.
 //!
 //! ```text
-//! announced, or rows come ──▶ in use ── no section has it any more ──▶ at rest, in a file without a name
+//! announced, or rows come ──▶ in use ── no section has it any more ──▶ idle, in a file without a name
 //!                                ◀──────────── rows come again ──────────
 //! ```
 //!
@@ -37,7 +37,7 @@ struct KnownSchemas {
     file: Option<(Arc<PagedFile>, u64)>,
     /// Schemas that were recently read from the file.
     recent: BoundedCache<u64, Arc<Schema>>,
-    /// Schemas at rest that no section referred to at the last check.
+    /// Idle schemas that no section referred to at the last check.
     unused: HashSet<u64>,
 }
 
@@ -71,7 +71,7 @@ impl SchemaCatalog {
     }
 
     /// Adds a schema of sealed samples. It goes straight to the file, as no rows are expected.
-    pub(crate) fn add_resting(&self, schema: &Schema) {
+    pub(crate) fn add_idle(&self, schema: &Schema) {
         let id = schema.id().0;
         if !self.has(id) {
             self.announce(schema);
@@ -84,7 +84,7 @@ impl SchemaCatalog {
         known.in_use.contains_key(&id) || known.at_rest.contains_key(&id)
     }
 
-    /// Returns a schema for reading. One that is at rest stays so.
+    /// Returns a schema for reading. One that is idle stays so.
     pub(crate) fn get(&self, id: u64) -> Option<Arc<Schema>> {
         let mut known = self.known();
         let KnownSchemas { in_use, recent, .. } = &mut *known;
@@ -125,9 +125,9 @@ impl SchemaCatalog {
         };
 
         // The lock is taken once for each schema, so that readers get a turn in between.
-        let rested = unreferenced.into_iter().take_while(|id| self.evict(*id)).count();
+        let evicted_count = unreferenced.into_iter().take_while(|id| self.evict(*id)).count();
         self.known().in_use.shrink_to_fit();
-        rested
+        evicted_count
     }
 
     /// Moves one schema to the file if it is unreferenced. Returns `false` if it could not be written.
@@ -137,7 +137,7 @@ impl SchemaCatalog {
             return true;
         };
 
-        // A schema that has rested before is still in the file.
+        // A schema that has been idle before is still in the file.
         if !known.at_rest.contains_key(&id) {
             let schema = Arc::clone(schema);
             let has_room = self.has_room.load(Ordering::Relaxed);
@@ -150,7 +150,7 @@ impl SchemaCatalog {
         true
     }
 
-    /// Forgets schemas at rest that are unused both now and at the previous call.
+    /// Forgets idle schemas that are unused both now and at the previous call.
     ///
     /// Once is not enough: an agent may have announced a schema whose row is still to come. If it needs one
     /// after that, it announces it again with its next session.

@@ -3,11 +3,11 @@
 mod derived_series;
 mod expiry;
 mod head_reads;
+mod idle_sections;
 mod interruptions;
 mod last_values;
 mod parallel_commits;
 mod repeats;
-mod resting;
 mod rewrites;
 mod size_cap;
 mod snapshots;

@@ -239,14 +239,14 @@ fn a_deletion_reaches_segments_that_are_adopted_later() {
     let (from, to) = (Place::new("deleted-from"), Place::new("deleted-to"));
     let mut leaving = eight_hours(&from);
     leaving.pass(DAY_MS);
-    let mut heir = ClockedStore::open(&to, leaving.now_ms);
-    heir.store.set_deletions(&deletion(".+", 0, MIDNIGHT + DAY_MS)).unwrap();
-    heir.pass(1000);
+    let mut successor = ClockedStore::open(&to, leaving.now_ms);
+    successor.store.set_deletions(&deletion(".+", 0, MIDNIGHT + DAY_MS)).unwrap();
+    successor.pass(1000);
 
-    leaving.hand_over_to(&mut heir);
-    assert!(heir.store.purged_deletions().is_empty());
-    heir.pass(10_000);
-    assert_eq!(heir.store.purged_deletions(), [1]);
+    leaving.hand_over_to(&mut successor);
+    assert!(successor.store.purged_deletions().is_empty());
+    successor.pass(10_000);
+    assert_eq!(successor.store.purged_deletions(), [1]);
     assert_eq!(
         check(&to.0)
             .unwrap()
@@ -257,8 +257,8 @@ fn a_deletion_reaches_segments_that_are_adopted_later() {
             .sum::<u64>(),
         0
     );
-    heir.store.set_deletions(&[]).unwrap();
-    assert_count(&heir, 0);
+    successor.store.set_deletions(&[]).unwrap();
+    assert_count(&successor, 0);
 }
 
 #[test]

@@ -80,10 +80,10 @@ fn outlines(source: &SeriesSource) -> Vec<SectionOutline> {
         span: section.span,
         columns: section.schema.width(),
     });
-    let resting = state.resting.iter().map(|(&schema, section)| SectionOutline {
+    let idle = state.idle.iter().map(|(&schema, section)| SectionOutline {
         schema,
         span: section.span,
         columns: section.columns as usize,
     });
-    active.chain(resting).collect()
+    active.chain(idle).collect()
 }

@@ -3,11 +3,11 @@
 //! Each source has a lock of its own. Remote-write series are staged first, and become rows of sections
 //! where they share their times ([`super::remote_staging`]).
 
+use super::idle_directory::IdleDirectory;
+use super::idle_sections::{DirectoryLink, IdleSections};
 use super::remote_staging::RemoteStaging;
-use super::rest_directory::RestDirectory;
-use super::resting::{DirectoryLink, RestingSections};
 use super::revision::Revision;
-use super::section::{HeadSection, RestingSection, SectionPhase};
+use super::section::{HeadSection, IdleSection, SectionPhase};
 use crate::TimeRange;
 use crate::compact::coverage::FrameCoverage;
 use crate::continuity::FrameContinuity;
@@ -31,7 +31,7 @@ pub(crate) struct SeriesSource {
 pub(crate) struct SourceState {
     /// `job`, `instance` and what the operator added.
     pub(crate) labels: Arc<Labels>,
-    /// Changes with the labels, and whenever a section begins, rests or wakes.
+    /// Changes with the labels, and whenever a section begins, becomes idle or wakes.
     pub(crate) layout: Revision,
     /// Changes whenever a staged series begins.
     pub(crate) staged_layout: Revision,
@@ -40,7 +40,7 @@ pub(crate) struct SourceState {
     /// The active sections, by schema id. They are boxed, as a map's smallest node has room for eleven.
     pub(crate) sections: BTreeMap<u64, Box<HeadSection>>,
     /// Sections whose samples are all sealed. Their schemas are in the [`SchemaCatalog`].
-    pub(crate) resting: RestingSections<SeriesSource>,
+    pub(crate) idle: IdleSections<SeriesSource>,
     pub(crate) remote: RemoteStaging,
     pub(crate) filter: LabelFilter,
     /// The sum of [`Self::metrics_hashes`], which can be read without visiting the sections.
@@ -81,10 +81,10 @@ impl SourceState {
     /// Returns each section's [`SectionSchema::metrics_hash`].
     pub(crate) fn metrics_hashes(&self) -> impl Iterator<Item = u64> {
         let active = self.sections.values().map(|it| it.metrics_hash);
-        active.chain(self.resting.values().map(|it| it.metrics_hash))
+        active.chain(self.idle.values().map(|it| it.metrics_hash))
     }
 
-    /// Returns what a scan has to know of a section, active or resting.
+    /// Returns what a scan has to know of a section, active or idle.
     pub(crate) fn shape_of(&self, id: u64) -> Option<SectionShape> {
         if let Some(active) = self.sections.get(&id) {
             return Some(SectionShape {
@@ -93,16 +93,16 @@ impl SourceState {
                 is_remote: active.is_remote(),
             });
         }
-        let RestingSection { span, columns, is_remote, .. } = *self.resting.get(&id)?;
+        let IdleSection { span, columns, is_remote, .. } = *self.idle.get(&id)?;
         Some(SectionShape { span, columns: columns as usize, is_remote })
     }
 
     /// Whether it has no samples, here or in Redis.
     pub(crate) fn is_empty(&self) -> bool {
-        self.sections.is_empty() && self.resting.is_empty() && !self.has_unsealed()
+        self.sections.is_empty() && self.idle.is_empty() && !self.has_unsealed()
     }
 
-    /// Returns the active section of a schema, creating it or waking it from rest.
+    /// Returns the active section of a schema, creating it or waking an idle one.
     pub(crate) fn section(
         &mut self,
         id: u64,
@@ -110,14 +110,14 @@ impl SourceState {
     ) -> &mut HeadSection {
         // A woken section keeps its span and phase, so its sealed samples are still found and it is not
         // marked as ended twice.
-        let resting = &mut self.resting;
+        let idle = &mut self.idle;
         let section = self.sections.entry(id).or_insert_with(|| {
             self.layout = Revision::next();
             let new = HeadSection::new(schema.into());
             self.filter.add_schema(&new.schema);
-            resting.wake_source();
-            Box::new(match resting.remove(id) {
-                Some(RestingSection { span, phase, revision, .. }) => {
+            idle.wake_source();
+            Box::new(match idle.remove(id) {
+                Some(IdleSection { span, phase, revision, .. }) => {
                     HeadSection { span, phase, revision, sealed_ms: span.end_ms, ..new }
                 }
                 None => {
@@ -143,37 +143,37 @@ impl SourceState {
             return true;
         }
 
-        self.resting.widen(id, TimeRange::new(first_ms, last_ms))
+        self.idle.widen(id, TimeRange::new(first_ms, last_ms))
     }
 
-    /// Extends a section's time span. An unknown section is created as a resting one.
-    pub(crate) fn widen_resting(&mut self, id: u64, schema: &SectionSchema, span: TimeRange) {
+    /// Extends a section's time span. An unknown section is created as an idle one.
+    pub(crate) fn widen_idle(&mut self, id: u64, schema: &SectionSchema, span: TimeRange) {
         if !self.widen(id, span.start_ms, span.end_ms) {
             self.filter.add_schema(schema);
-            let new = RestingSection { span, ..RestingSection::new(schema) };
+            let new = IdleSection { span, ..IdleSection::new(schema) };
             self.metrics_hash = self.metrics_hash.wrapping_add(new.metrics_hash);
-            self.resting.insert(id, new);
+            self.idle.insert(id, new);
             self.layout = Revision::next();
         }
     }
 
-    /// Puts to rest the sections that have no unsealed rows and no samples since `since_ms`. Those that have ended
+    /// Marks as idle the sections that have no unsealed rows and no samples since `since_ms`. Those that have ended
     /// do not wait that long if they take much memory, as on a host whose containers come and go.
-    pub(crate) fn rest_idle_sections(&mut self, since_ms: i64, schemas: &SchemaCatalog) {
+    pub(crate) fn mark_unused_sections_idle(&mut self, since_ms: i64, schemas: &SchemaCatalog) {
         let has_ended = |section: &HeadSection| section.phase == SectionPhase::Ended;
         let ended = self.sections.values().filter(|section| has_ended(section));
         let is_crowded = ENDED_BYTES_MAX < ended.map(|section| section.schema_bytes).sum();
         let is_idle = |section: &HeadSection| {
             section.span.end_ms < since_ms || is_crowded && has_ended(section)
         };
-        self.rest_sections(is_idle, schemas);
+        self.mark_sections_idle(is_idle, schemas);
         if self.sections.is_empty() && self.remote.len() == 0 {
-            self.resting.let_source_sleep();
+            self.idle.mark_idle();
         }
     }
 
-    /// Puts to rest those of the selected sections that have no unsealed rows.
-    pub(crate) fn rest_sections(
+    /// Marks as idle those of the selected sections that have no unsealed rows.
+    pub(crate) fn mark_sections_idle(
         &mut self,
         is_selected: impl Fn(&HeadSection) -> bool,
         schemas: &SchemaCatalog,
@@ -181,23 +181,21 @@ impl SourceState {
         let is_idle = |_: &u64, section: &mut Box<HeadSection>| {
             is_selected(section) && !section.has_unsealed()
         };
-        let idle: Vec<_> = self.sections.extract_if(.., is_idle).collect();
-        if idle.is_empty() {
+        let retired: Vec<_> = self.sections.extract_if(.., is_idle).collect();
+        if retired.is_empty() {
             return;
         }
 
         // The store makes the schemas of remote-write and scores itself, so the catalog may lack them.
-        for (id, section) in idle {
+        for (id, section) in retired {
             let HeadSection { schema, span, phase, revision, .. } = *section;
             match &schema {
                 SectionSchema::Plain(plain) => schemas.keep(id, plain),
                 // The copy is ten times as large, so it goes to the file at once.
-                SectionSchema::Interned(_) => schemas.add_resting(&schema.to_plain()),
+                SectionSchema::Interned(_) => schemas.add_idle(&schema.to_plain()),
             }
-            self.resting.insert(
-                id,
-                RestingSection { span, phase, revision, ..RestingSection::new(&schema) },
-            );
+            self.idle
+                .insert(id, IdleSection { span, phase, revision, ..IdleSection::new(&schema) });
         }
         self.layout = Revision::next();
         self.remote.forget_missing_homes(&self.sections);
@@ -206,12 +204,12 @@ impl SourceState {
 
 impl SeriesSource {
     /// Creates a source of this store, without labels.
-    pub(crate) fn local(id: u128, directory: &Arc<RestDirectory<Self>>) -> Arc<Self> {
+    pub(crate) fn local(id: u128, directory: &Arc<IdleDirectory<Self>>) -> Arc<Self> {
         Arc::new_cyclic(|source| {
             let link =
                 DirectoryLink { directory: Arc::clone(directory), id, source: source.clone() };
             let new = Self::new(id, Labels::default());
-            new.write().resting = RestingSections::linked(link);
+            new.write().idle = IdleSections::linked(link);
             new
         })
     }

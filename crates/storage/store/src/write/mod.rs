@@ -6,6 +6,8 @@
 mod active_series;
 pub(crate) mod apply;
 pub(crate) mod head;
+pub(crate) mod idle_directory;
+pub(crate) mod idle_sections;
 pub(crate) mod interruptions;
 pub(crate) mod latest_rows;
 pub(crate) mod name_memory;
@@ -13,8 +15,6 @@ pub(crate) mod name_sizes;
 pub(crate) mod packed_rows;
 mod parallel_apply;
 mod remote_staging;
-pub(crate) mod rest_directory;
-pub(crate) mod resting;
 pub(crate) mod revision;
 pub(crate) mod samples;
 pub(crate) mod seal;

@@ -26,7 +26,7 @@ pub(crate) struct NameUsage {
     unsealed_bytes: usize,
 }
 
-/// Puts finished sections to rest if they exceed their share. Call it after the head was measured: schemas that
+/// Marks finished sections as idle if they exceed their share. Call it after the head was measured: schemas that
 /// wait for a seal are added to `head_bytes`, which brings it forward.
 pub(crate) fn release_if_short(shared: &StoreState, now_ms: i64) {
     let usage = measure(shared, now_ms);
@@ -43,7 +43,7 @@ pub(crate) fn release_finished(shared: &StoreState, now_ms: i64) {
     for source in shared.sources() {
         let mut state = source.write();
         let is_finished = finished_test(&state, now_ms);
-        state.rest_sections(is_finished, &shared.schemas);
+        state.mark_sections_idle(is_finished, &shared.schemas);
     }
     shared.forget_scores();
     shared.names().sweep();

@@ -11,7 +11,7 @@ pub(crate) struct MemoryShares {
     pub(crate) replay_bytes: usize,
     /// The schemas of finished sections.
     pub(crate) finished_bytes: usize,
-    /// The indexes of resting sections.
+    /// The indexes of idle sections.
     pub(crate) index_bytes: usize,
     pub(crate) sources_max: usize,
 }

@@ -282,7 +282,7 @@ fn find_or_add(state: &mut SourceState, key: &SeriesKey, likely_slot: usize) -> 
         return slot;
     }
 
-    state.resting.wake_source();
+    state.idle.wake_source();
     remote.homeless += 1;
     remote.homeless_hash = remote.homeless_hash.wrapping_add(key.view().metric_hash());
     remote.series_bytes += staged_bytes(key.view());

@@ -1,14 +1,14 @@
 //! The part of the head that holds one source's rows of one schema.
 //!
 //! The newest rows are [`PackedRows`], which are cheap to append to. Older ones are young blocks
-//! ([`super::young`]). A section without recent rows *rests*: only its time span and a few flags stay in
+//! ([`super::young`]). A section without recent rows is *idle*: only its time span and a few flags stay in
 //! memory.
 
 use super::latest_rows::LatestRows;
 use crate::names::{MetricFilter, REMOTE_SECTION, SectionSchema};
 
+use super::idle_directory::GroupId;
 use super::packed_rows::PackedRows;
-use super::rest_directory::GroupId;
 use super::revision::Revision;
 use super::seal_boundary::{SealBoundary, SealSide};
 use super::spill::BlockBytes;
@@ -52,7 +52,7 @@ pub(crate) struct HeadSection {
 
 /// What stays in memory of a section that no longer receives rows.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct RestingSection {
+pub(crate) struct IdleSection {
     pub(crate) span: TimeRange,
     pub(crate) revision: Revision,
     pub(crate) columns: u32,
@@ -163,7 +163,7 @@ impl HeadSection {
     }
 }
 
-impl RestingSection {
+impl IdleSection {
     pub(super) fn new(schema: &SectionSchema) -> Self {
         Self {
             span: TimeRange::EMPTY,

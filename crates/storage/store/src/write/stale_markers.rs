@@ -19,7 +19,7 @@
 
 use super::head::SourceState;
 use super::packed_rows::complete_bitmap;
-use super::section::{HeadSection, RestingSection, SectionPhase};
+use super::section::{HeadSection, IdleSection, SectionPhase};
 use super::spill::SpillFile;
 use super::young::encode_young_if_due;
 use crate::block::RowTable;
@@ -162,8 +162,7 @@ impl StaleMarking<'_> {
     pub(crate) fn end_section(&mut self, id: u64, schema: &Arc<Schema>, time_ms: i64) {
         let is_of =
             |section: &str| section.strip_prefix("score.").unwrap_or(section) == schema.section;
-        let is_known =
-            self.state.sections.contains_key(&id) || self.state.resting.contains_key(&id);
+        let is_known = self.state.sections.contains_key(&id) || self.state.idle.contains_key(&id);
         self.end(time_ms - 1, |_, section| {
             section.span.end_ms <= time_ms && is_of(section.schema.section())
         });
@@ -189,7 +188,7 @@ impl StaleMarking<'_> {
 
     /// Adds one marker to each of the agent's sections that `is_meant` selects and that has not ended.
     pub(crate) fn end(&mut self, time_ms: i64, is_meant: impl Fn(u64, &HeadSection) -> bool) {
-        self.wake_resting(time_ms);
+        self.wake_idle(time_ms);
         let Self { source, seals, spill, .. } = *self;
         for (&id, section) in &mut self.state.sections {
             // Remote-write series are not the agent's, and get their markers from whoever writes them.
@@ -210,16 +209,16 @@ impl StaleMarking<'_> {
         }
     }
 
-    /// Wakes resting sections that end near `time_ms`. A row that was spooled for long may have to mark
+    /// Wakes idle sections that end near `time_ms`. A row that was spooled for long may have to mark
     /// them.
-    fn wake_resting(&mut self, time_ms: i64) {
-        let is_near = |resting: &RestingSection| {
-            let ended_ms = resting.span.end_ms;
-            resting.phase != SectionPhase::Ended && time_ms.abs_diff(ended_ms) <= LOOKBACK_MS
+    fn wake_idle(&mut self, time_ms: i64) {
+        let is_near = |idle: &IdleSection| {
+            let ended_ms = idle.span.end_ms;
+            idle.phase != SectionPhase::Ended && time_ms.abs_diff(ended_ms) <= LOOKBACK_MS
         };
 
-        let resting = self.state.resting.iter();
-        let near: Vec<u64> = resting.filter(|(_, at)| is_near(at)).map(|(id, _)| *id).collect();
+        let idle = self.state.idle.iter();
+        let near: Vec<u64> = idle.filter(|(_, at)| is_near(at)).map(|(id, _)| *id).collect();
         for id in near {
             if let Some(schema) = self.schemas.activate(id) {
                 self.state.section(id, &schema);

@@ -1,10 +1,10 @@
-//! The resting sections of one source. Every change is passed on to the [`RestDirectory`].
+//! The idle sections of one source. Every change is passed on to the [`IdleDirectory`].
 //!
 //! Only sections of pushed series are listed there. Hosts share their schemas, so a query reads each of those once.
 
-use super::rest_directory::{ListedSection, RestDirectory};
+use super::idle_directory::{IdleDirectory, ListedSection};
 use super::revision::Revision;
-use super::section::RestingSection;
+use super::section::IdleSection;
 use crate::TimeRange;
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -12,8 +12,8 @@ use std::sync::{Arc, Weak};
 
 /// Sections by their schemas' ids. `S` is the source that has them.
 #[derive(Debug)]
-pub(crate) struct RestingSections<S> {
-    sections: BTreeMap<u64, RestingSection>,
+pub(crate) struct IdleSections<S> {
+    sections: BTreeMap<u64, IdleSection>,
     /// `None` in a source that another broker has sent.
     link: Option<DirectoryLink<S>>,
     unlisted_count: usize,
@@ -25,12 +25,12 @@ pub(crate) struct RestingSections<S> {
 /// A source's connection to its store's directory.
 #[derive(Debug)]
 pub(crate) struct DirectoryLink<S> {
-    pub(crate) directory: Arc<RestDirectory<S>>,
+    pub(crate) directory: Arc<IdleDirectory<S>>,
     pub(crate) id: u128,
     pub(crate) source: Weak<S>,
 }
 
-impl<S> RestingSections<S> {
+impl<S> IdleSections<S> {
     pub(super) fn linked(link: DirectoryLink<S>) -> Self {
         Self { link: Some(link), ..Self::default() }
     }
@@ -39,7 +39,7 @@ impl<S> RestingSections<S> {
     pub(crate) fn unlisted(
         &self,
         taken_at: Revision,
-    ) -> impl Iterator<Item = (&u64, &RestingSection)> {
+    ) -> impl Iterator<Item = (&u64, &IdleSection)> {
         let is_outdated = taken_at <= self.listed_at;
         let count = if is_outdated { usize::MAX } else { self.unlisted_count };
         self.sections
@@ -52,8 +52,8 @@ impl<S> RestingSections<S> {
         self.sections.len() - self.unlisted_count
     }
 
-    /// Adds a section that is not resting yet.
-    pub(super) fn insert(&mut self, id: u64, mut section: RestingSection) {
+    /// Adds a section that is not idle yet.
+    pub(super) fn insert(&mut self, id: u64, mut section: IdleSection) {
         if let Some(link) = self.link.as_ref().filter(|_| section.is_remote) {
             link.list(id, &mut section);
             self.listed_at = Revision::next();
@@ -64,7 +64,7 @@ impl<S> RestingSections<S> {
         self.sections.insert(id, section);
     }
 
-    pub(super) fn remove(&mut self, id: u64) -> Option<RestingSection> {
+    pub(super) fn remove(&mut self, id: u64) -> Option<IdleSection> {
         let section = self.sections.remove(&id)?;
         match self.link.as_ref().zip(section.group) {
             Some((link, group)) => link.directory.unlist(&link.source, id, group),
@@ -73,7 +73,7 @@ impl<S> RestingSections<S> {
         Some(section)
     }
 
-    pub(crate) fn retain(&mut self, is_kept: impl Fn(&RestingSection) -> bool) {
+    pub(crate) fn retain(&mut self, is_kept: impl Fn(&IdleSection) -> bool) {
         let gone = self.sections.iter().filter(|(_, section)| !is_kept(section));
         for id in Vec::from_iter(gone.map(|(id, _)| *id)) {
             self.remove(id);
@@ -109,7 +109,7 @@ impl<S> RestingSections<S> {
     }
 
     /// Call it when the source has nothing but these sections.
-    pub(super) fn let_source_sleep(&mut self) {
+    pub(super) fn mark_idle(&mut self) {
         if let Some(link) = self.link.as_ref().filter(|_| self.is_awake && self.unlisted_count == 0)
         {
             link.directory.put_to_sleep(link.id);
@@ -118,7 +118,7 @@ impl<S> RestingSections<S> {
     }
 }
 
-impl<S> Default for RestingSections<S> {
+impl<S> Default for IdleSections<S> {
     fn default() -> Self {
         Self {
             sections: BTreeMap::new(),
@@ -130,8 +130,8 @@ impl<S> Default for RestingSections<S> {
     }
 }
 
-impl<S> Deref for RestingSections<S> {
-    type Target = BTreeMap<u64, RestingSection>;
+impl<S> Deref for IdleSections<S> {
+    type Target = BTreeMap<u64, IdleSection>;
 
     fn deref(&self) -> &Self::Target {
         &self.sections
@@ -139,8 +139,8 @@ impl<S> Deref for RestingSections<S> {
 }
 
 impl<S> DirectoryLink<S> {
-    fn list(&self, schema: u64, section: &mut RestingSection) {
-        let RestingSection { span, metrics, metrics_hash, group, .. } = *section;
+    fn list(&self, schema: u64, section: &mut IdleSection) {
+        let IdleSection { span, metrics, metrics_hash, group, .. } = *section;
         let listed =
             ListedSection { source: self.source.clone(), schema, span, metrics, metrics_hash };
         section.group = Some(self.directory.list(listed, group));

@@ -2,11 +2,11 @@
 //!
 //! ```text
 //! a source with active sections, staged series, or an agent's sections ──▶ awake: a query visits it
-//! a resting section of pushed series ──▶ a group with others of its day ──▶ an index, once a query wants one
+//! an idle section of pushed series ──▶ a group with others of its day ──▶ an index, once a query wants one
 //! ```
 //!
 //! A query takes a [`DirectorySnapshot`] and then visits the sources. A section that wakes meanwhile is still in the
-//! snapshot. One that goes to rest meanwhile is found in its source, by [`super::resting::RestingSections::unlisted`].
+//! snapshot. One that becomes idle meanwhile is found in its source, by [`super::idle_sections::IdleSections::unlisted`].
 //! Nothing here is stored. Take no source's lock while holding the directory's.
 
 use super::revision::Revision;
@@ -20,7 +20,7 @@ use strobe_wire::sync::lock;
 
 /// The awake sources and the listed sections of a store. `S` is a source, which the directory only points to.
 #[derive(Debug)]
-pub(crate) struct RestDirectory<S>(Mutex<DirectoryState<S>>);
+pub(crate) struct IdleDirectory<S>(Mutex<DirectoryState<S>>);
 
 #[derive(Debug)]
 struct DirectoryState<S> {
@@ -45,7 +45,7 @@ pub(crate) struct SectionGroup<S> {
     pub(crate) span: TimeRange,
     /// The index of all sections, and its bytes.
     index: OnceLock<(NameIndex, usize)>,
-    /// Counts [`RestDirectory::drop_idle_indexes`] since the index was used. Relaxed: it is only a count.
+    /// Counts [`IdleDirectory::drop_idle_indexes`] since the index was used. Relaxed: it is only a count.
     idle_minutes: AtomicU32,
     /// Whether a section has left within this minute, as most do after a restart. Relaxed: it guards no other data.
     pub(crate) is_shrinking: AtomicBool,
@@ -72,7 +72,7 @@ pub(crate) struct DirectorySnapshot<S> {
     pub(crate) taken_at: Revision,
 }
 
-impl<S> Default for RestDirectory<S> {
+impl<S> Default for IdleDirectory<S> {
     fn default() -> Self {
         Self(Mutex::new(DirectoryState { awake: BTreeMap::new(), groups: BTreeMap::new() }))
     }
@@ -84,7 +84,7 @@ impl<S> Clone for ListedSection<S> {
     }
 }
 
-impl<S> RestDirectory<S> {
+impl<S> IdleDirectory<S> {
     pub(crate) fn snapshot(&self, range: TimeRange) -> DirectorySnapshot<S> {
         let taken_at = Revision::next();
         let state = lock(&self.0);

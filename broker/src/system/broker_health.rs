@@ -1,4 +1,4 @@
-//! The one answer to "is this broker sound?". Readiness, writes, query warnings and findings all read it here.
+//! The one answer to "is this broker healthy?". Readiness, writes, query warnings and findings all read it here.
 //!
 //! Each [`BrokerFault`] is set and cleared by the one part of the broker that can judge it. A broker refuses writes if
 //! the cluster might never see them. One that only lacks history or a quorum goes on, and warns.
@@ -34,7 +34,7 @@ pub(crate) enum BrokerFault {
 
 /// The present faults of this broker; clones share them.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Soundness(Arc<SharedFaults>);
+pub(crate) struct BrokerHealth(Arc<SharedFaults>);
 
 #[derive(Debug, Default)]
 struct SharedFaults {
@@ -86,7 +86,7 @@ impl BrokerFault {
     }
 }
 
-impl Soundness {
+impl BrokerHealth {
     pub(crate) fn disk(&self) -> &DiskHealth {
         &self.0.disk
     }

@@ -62,7 +62,7 @@ fn samples_of(store: &Store, name: &str) -> (usize, f64) {
 
 #[test]
 fn names_of_what_ended_are_on_the_disk_and_answer() {
-    let place = Place::new("resting");
+    let place = Place::new("idle");
     let (store, mut writer, _) = place.open();
     write(&mut writer, 0..50, T0);
     let sent = |value| RemoteSeries {
@@ -101,7 +101,7 @@ fn names_of_what_ended_are_on_the_disk_and_answer() {
     assert_eq!(dump(&store), again);
     assert_eq!(in_memory(&store, 0..50), [7]);
 
-    // Where samples are gone, rollups answer: they were made of what rested.
+    // Where samples are gone, rollups answer: they were made of idle sections.
     let gone = StoreConfig { raw_retention_ms: HOUR_MS, ..place.config() };
     store.retune(|config| *config = gone);
     settle(&mut writer, later + 30 * HOUR_MS);
@@ -111,7 +111,7 @@ fn names_of_what_ended_are_on_the_disk_and_answer() {
 /// What was announced long ago, and has been forgotten with its last sample, is told again by its agent.
 #[test]
 fn names_without_samples_are_forgotten() {
-    let place = Place::new("resting-forgotten");
+    let place = Place::new("idle-forgotten");
     let config = StoreConfig {
         raw_retention_ms: HOUR_MS,
         minute_retention_ms: HOUR_MS,
