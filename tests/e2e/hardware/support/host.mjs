@@ -36,6 +36,20 @@ export async function bootHost(installation, { hasArrayDisks = false } = {}) {
   return machine;
 }
 
+/** Installs strobe-kernel, but does not start it. */
+export async function installKernelHelper(machine) {
+  system("strip", "-o", join(machine.share, "strobe-kernel"), programPath("strobe-kernel"));
+  for (const name of ["strobe-kernel.service", "strobe-kernel.sysusers"]) {
+    copyFileSync(join(PACKAGING, "systemd", name), join(machine.share, name));
+  }
+
+  await machine.run(`
+    cd /share
+    install strobe-kernel /usr/bin/
+    install -m 644 strobe-kernel.service /usr/lib/systemd/system/
+    systemd-sysusers $PWD/strobe-kernel.sysusers`);
+}
+
 /** Starts the helper and the agent, and returns once the broker has their data. */
 export async function startStrobe(installation, machine) {
   const [broker] = installation.brokers;
