@@ -228,7 +228,7 @@ impl Uplink {
         let by_state = match self.state {
             UplinkState::Waiting { until } => Some(until),
             UplinkState::Connecting { since, .. } if self.has_choice() => {
-                Some(since + self.false_alarms.extend(CONNECT_TIMEOUT))
+                Some(since + self.connect_timeout())
             }
             // With no other broker to try, the handshake is left to QUIC's own time-out.
             UplinkState::Connecting { .. } => None,
@@ -240,6 +240,18 @@ impl Uplink {
         let silence =
             self.awaited().map(|reply| self.silence.timeout(reply.since, self.silence_limits()));
         [by_state, silence].into_iter().flatten().min()
+    }
+
+    /// Returns how long a handshake may take while there is another broker to try.
+    fn connect_timeout(&self) -> Duration {
+        // What has silenced one broker may hide the next too. A third must hear of the host before it counts as down.
+        let silent = self.brokers.silent();
+        let is_first_alternative =
+            self.back_off.failures() == 1 && !silent.is_empty() && silent != self.brokers.target();
+        if is_first_alternative && self.brokers.count() > 2 {
+            return FAILOVER_CONNECT_TIMEOUT;
+        }
+        self.false_alarms.extend(CONNECT_TIMEOUT)
     }
 
     /// An only broker is not left early: the handshake that keeps trying is the first to find it back.
@@ -629,6 +641,8 @@ const GREETING_TIMEOUT: Duration = Duration::from_secs(10);
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 /// A handshake takes two round trips. A lost datagram is repeated after half a second, then after a second.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// This allows for one lost datagram.
+const FAILOVER_CONNECT_TIMEOUT: Duration = Duration::from_millis(800);
 /// The agents of a redirect or a failover spread their reconnects over this time.
 const REDIRECT_SPREAD: Duration = Duration::from_millis(150);
 

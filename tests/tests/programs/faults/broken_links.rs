@@ -48,7 +48,7 @@ fn every_answer_is_right_or_warns_while_brokers_miss_each_other() {
 
 #[test]
 fn every_answer_is_right_or_warns_while_agents_miss_brokers() {
-    let links = [BrokenLink::AgentsAndOneBroker, BrokenLink::AgentsAndTwoBrokers];
+    let links = [BrokenLink::AgentsAndTwoBrokers, BrokenLink::AgentsAndOneBroker];
     check("broken-agents", &links[..few_or_all(1, links.len())]);
 }
 
@@ -73,7 +73,7 @@ fn check(name: &str, links: &[BrokenLink]) {
 
     cluster.wait_until_balanced();
     agents.wait_until_all_are_heard();
-    println!("{}", cluster.judge(agents));
+    cluster.judge(agents);
 }
 
 /// Breaks a link. Returns the brokers that still reach all others.
@@ -111,9 +111,10 @@ fn cut(cluster: &Cluster, link: BrokenLink) -> Vec<usize> {
 /// Each broker has a thread, since a query across the broken link waits for its timeout.
 fn judge_steps(cluster: &Cluster, link: BrokenLink, connected: &[usize], interfaces: usize) {
     let cut_at = now();
+    let length = Duration::from_secs(few_or_all(25, 130));
     let judge = |at: usize| {
         let mut has_recovered = !connected.contains(&at);
-        while cut_at.elapsed() < Duration::from_secs(few_or_all(25, 130)) {
+        while cut_at.elapsed() < length {
             let since = cut_at.elapsed();
             let answer = ask(cluster, at);
             let step = format!("{link:?}, broker {}, after {since:?}: {answer:?}", at + 1);
@@ -132,6 +133,12 @@ fn judge_steps(cluster: &Cluster, link: BrokenLink, connected: &[usize], interfa
     std::thread::scope(|scope| {
         for at in 0..3 {
             scope.spawn(move || judge(at));
+        }
+
+        // A seal deletes the WAL, in which the final judge looks for every acknowledged frame.
+        while cut_at.elapsed() < length {
+            cluster.keep_logs();
+            pause(1_000);
         }
     });
 }
