@@ -172,7 +172,7 @@ pub const KEYS: &[SettingKey] = &[
         flag: "workers",
         env: "STROBE_VIZ_WORKERS",
         default: "8",
-        help: "Maximum requests handled concurrently, 1 to 64; further ones are queued.",
+        help: "Maximum queries handled concurrently, 1 to 64; further ones are queued. Other requests have as many workers again.",
     },
     SettingKey {
         name: "viz.hosts_max",

@@ -8,7 +8,7 @@
 //! Names in keys are folded, and values are JSON.
 
 use super::credentials::key_hash;
-use crate::http::account::{AccountGrant, AccountRecord, fold_name};
+use crate::http::account::{AccountGrant, AccountRecord, AccountRole, fold_name};
 use serde::Serialize;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -101,7 +101,17 @@ impl AccountDirectory {
 
     /// Returns the distinct scopes of the users and keys that are limited by labels.
     pub(crate) fn limited_scopes(&self) -> Vec<LabelScope> {
-        let scopes = self.accounts.values().map(|account| &account.scope);
+        self.limited_scopes_of(|_| true)
+    }
+
+    /// Like [`Self::limited_scopes`], for the accounts that may send samples.
+    pub(crate) fn limited_writer_scopes(&self) -> Vec<LabelScope> {
+        self.limited_scopes_of(|role| role != AccountRole::Viewer)
+    }
+
+    fn limited_scopes_of(&self, is_wanted: impl Fn(AccountRole) -> bool) -> Vec<LabelScope> {
+        let accounts = self.accounts.values().filter(|account| is_wanted(account.record.role));
+        let scopes = accounts.map(|account| &account.scope);
         let distinct: BTreeMap<_, _> = scopes
             .filter(|scope| scope.is_limited())
             .map(|scope| (scope.as_str(), scope))

@@ -8,6 +8,7 @@ pub(crate) mod catch_up;
 pub(crate) mod counts;
 pub(crate) mod credentials;
 pub(crate) mod directory;
+pub(crate) mod fair_share;
 #[cfg(any(fuzzing, feature = "fuzz"))]
 pub(crate) mod fuzz;
 pub(crate) mod guesses;

@@ -9,6 +9,7 @@ use crate::system::threads::lock;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
+use strobe_formats::regex_budget::PatternCosts;
 use strobe_rules::default_rules::{DEFAULT_RULES_NAME, heartbeat_rule_file};
 use strobe_rules::rule_file::{RuleFile, RuleGroup};
 use strobe_rules::rule_state::{RuleGroupState, RuleSettings};
@@ -102,6 +103,26 @@ impl RuleService {
         lock(&self.published).clone()
     }
 
+    /// Refuses a file that takes the patterns of all saved files beyond their budget, or further beyond it.
+    fn check_patterns(&self, file: &LoadedRuleFile) -> Result<(), ServiceError> {
+        let mut after = file.parsed.pattern_costs();
+        if after.bytes() == 0 {
+            return Ok(());
+        }
+        let mut before = PatternCosts::default();
+        for other in self.rule_set().files.iter().filter(|other| other.is_editable()) {
+            let costs = other.parsed.pattern_costs();
+            before.merge(&costs);
+            if other.source.name != file.source.name {
+                after.merge(&costs);
+            }
+        }
+        match after.excess("all saved rules", PATTERN_BYTES_MAX) {
+            Some(why) if after.bytes() > before.bytes() => Err(ServiceError::invalid(why)),
+            _ => Ok(()),
+        }
+    }
+
     /// Checks a file and puts it in force. Returns it parsed.
     pub(crate) fn save(
         &self,
@@ -120,6 +141,7 @@ impl RuleService {
         if let Some(why) = &file.error {
             return Err(ServiceError::invalid(why));
         }
+        self.check_patterns(&file)?;
         if file.parsed.needs_log_support() {
             self.documents.admit_log_rules()?;
         }
@@ -266,3 +288,5 @@ fn check_name(name: &str) -> Result<(), ServiceError> {
 }
 
 pub(super) const HEARTBEAT_NAME: &str = "heartbeat";
+
+const PATTERN_BYTES_MAX: usize = 128 << 20;

@@ -105,10 +105,16 @@ impl AuditedCall<'_> {
         form.or_else(|_| FormParams::of_query_string(self.request)).unwrap_or_default()
     }
 
-    /// Returns whether a parameter may hold a password. No parser has accepted the URL of a refused call, so nobody
-    /// knows where in it one would begin and end.
+    /// Returns whether a parameter may hold a password. No parser has accepted the values of a refused call, and a URL
+    /// may have been pasted into any field. So only a value without the signs of a URL's secrets is known to be safe.
     fn may_be_secret(&self, name: &str, value: &str) -> bool {
-        self.response.status >= 400 && URL_PARAMS.contains(&name) && value.contains(['@', '?', '#'])
+        let has_login = value.split_once(':').is_some_and(|(_, rest)| rest.contains('@'));
+        let is_doubtful = if URL_PARAMS.contains(&name) {
+            value.contains(['@', '?', '#'])
+        } else {
+            has_login || value.contains("://")
+        };
+        self.response.status >= 400 && is_doubtful
     }
 
     fn params(&self, services: &Services) -> String {
@@ -142,7 +148,9 @@ impl AuditedCall<'_> {
 
     fn has_secret_param(&self) -> bool {
         let form = self.form();
-        URL_PARAMS.iter().any(|name| form.all(name).any(|value| self.may_be_secret(name, value)))
+        AUDITED_PARAMS
+            .split(' ')
+            .any(|name| form.all(name).any(|value| self.may_be_secret(name, value)))
     }
 
     fn outcome(&self) -> String {

@@ -22,6 +22,8 @@ mod permission;
 pub(crate) mod services;
 mod standalone;
 
+#[doc(hidden)]
+pub use crate::access::fair_share::share_of;
 pub use crate::access::routes::sign_in::is_sign_in_path;
 #[expect(deprecated, reason = "released functions stay at their paths")]
 pub use crate::deprecated::api::{bursts, history};
@@ -32,6 +34,8 @@ pub use crate::http::log_paths::{
     CATEGORIZE_PARAM, LOKI_TAIL_PATH, LogRequestKind, TENANT_PARAM, is_elasticsearch_path,
     is_loki_path,
 };
+#[doc(hidden)]
+pub use crate::http::query_paths::is_sample_query;
 pub use crate::http::requester::{Requester, RequesterRole};
 pub use crate::http::response::{ApiOutcome, written};
 pub use crate::http::time::{moment, moment_ms};

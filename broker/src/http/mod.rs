@@ -16,6 +16,7 @@ pub(crate) mod param;
 pub(crate) mod proof;
 pub(crate) mod pushed_body;
 pub(crate) mod query_error;
+pub(crate) mod query_paths;
 pub(crate) mod rate;
 pub(crate) mod requester;
 pub(crate) mod response;

@@ -93,7 +93,7 @@ pub(super) fn read_deltas<'m>(
     })?;
 
     // A sender must not change a total that it may not write.
-    let is_outside = |point: &mut DeltaPoint<'_>| !scope.allows(|name| point.label(name));
+    let is_outside = |point: &mut DeltaPoint<'_>| !scope.allows_writing(|name| point.label(name));
     for point in points.extract_if(.., is_outside) {
         tally.refuse(RefusalReason::OutOfScope, 1, || point.series.describe());
     }

@@ -252,10 +252,14 @@ pub(super) fn refuse_outside(
     tally: &mut WriteTally,
 ) {
     // Adding the missing labels instead would merge series that the sender holds apart.
-    let is_outside = |one: &mut RemoteSeries| !scope.allows(|name| one.labels.value(name));
+    let is_outside = |one: &mut RemoteSeries| !scope.allows_writing(|name| one.labels.value(name));
     for RemoteSeries { labels, samples } in series.extract_if(.., is_outside) {
         tally.revoke(RefusalReason::OutOfScope, samples.len() as u64, || {
-            format!("{}, which does not match {scope}", describe(&labels))
+            if scope.allows(|name| labels.value(name)) {
+                format!("{}, which only brokers and unlimited writers may write", describe(&labels))
+            } else {
+                format!("{}, which does not match {scope}", describe(&labels))
+            }
         });
     }
 }

@@ -4,12 +4,13 @@ use super::client::ConfiguredClient;
 use super::discovery::{FoundGroups, TargetSources};
 use super::slot::TargetSlot;
 use crate::http::client::parse_url;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 use strobe_rules::labels::LabelSet;
 use strobe_scrape::config::ScrapeJob;
 use strobe_scrape::kubernetes::monitor::CONFINED_INTERVAL_MS_MIN;
+use strobe_scrape::relabel::unwanted_port;
 use strobe_scrape::sharing::TargetId;
 use strobe_scrape::target::{ScrapeTarget, TargetError};
 
@@ -49,6 +50,8 @@ pub(super) struct ScrapePool {
     pub(super) dropped: Vec<DiscoveredTarget<TargetError>>,
     found: FoundGroups,
     is_truncated: bool,
+    /// The ports of what a monitor selects, if none of them is the one that it names.
+    other_ports: BTreeSet<String>,
 }
 
 /// What became of an address. Its discovered labels are made again when somebody asks for them.
@@ -132,6 +135,12 @@ impl ScrapePlan {
             (twins > 0).then(|| {
                 format!("targets with the same labels as another, whose series are mixed: {twins}")
             }),
+            (!pool.other_ports.is_empty()).then(|| {
+                let ports = Vec::from_iter(pool.other_ports.iter().take(SHOWN_PORTS_MAX));
+                format!(
+                    "nothing is scraped, as its port is none of those that it selects: {ports:?}"
+                )
+            }),
             invalid.next().map(|first| {
                 format!("invalid targets: {}; the first: {}", 1 + invalid.count(), first.outcome)
             }),
@@ -201,7 +210,14 @@ impl ScrapePool {
             || Arc::new(ConfiguredClient::new(&job.http)),
             |old| Arc::clone(&old.client),
         );
+        let is_monitor =
+            job.name.starts_with("serviceMonitor/") || job.name.starts_with("podMonitor/");
+        let examined = if is_monitor && active.is_empty() { EXAMINED_TARGETS_MAX } else { 0 };
+        let other_ports = dropped.iter().take(examined).filter_map(|target| {
+            unwanted_port(&job.relabeling, labels_at(job, &found, target.place))
+        });
         Self {
+            other_ports: other_ports.collect(),
             job: Arc::clone(job),
             origin: planned.origin,
             client,
@@ -267,6 +283,9 @@ fn labels_at(job: &ScrapeJob, found: &FoundGroups, [group, address]: [usize; 2])
     )
 }
 
+/// Each is relabeled once more whenever the job's targets change.
+const EXAMINED_TARGETS_MAX: usize = 5_000;
+const SHOWN_PORTS_MAX: usize = 10;
 const TARGETS_MAX: usize = 100_000;
 /// Of one job's labels before relabeling. A group's labels are repeated for each of its addresses.
 const DISCOVERED_BYTES_MAX: usize = 128 << 20;

@@ -19,6 +19,9 @@ pub mod otlp_metrics;
 pub mod prometheus_proto;
 pub mod prometheus_text;
 mod protobuf;
+#[cfg(feature = "log-push")]
+#[doc(hidden)]
+pub mod regex_budget;
 pub mod remote_write;
 #[doc(hidden)]
 pub mod syslog;

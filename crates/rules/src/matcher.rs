@@ -8,10 +8,15 @@ mod syntax;
 mod tests;
 
 use crate::labels::LabelSet;
-use regex::{Regex, RegexBuilder};
+use regex::Regex;
 use serde::{Deserialize, Serialize};
+use std::collections::HashSet;
 use std::fmt;
+use std::sync::{Arc, OnceLock};
 use strobe_formats::go_regex;
+use strobe_formats::regex_budget::{
+    check_syntax, compile_shared, describe_excess, estimated_bytes, last_line,
+};
 pub use syntax::MatchOperator;
 use syntax::MatcherParts;
 
@@ -20,7 +25,15 @@ use syntax::MatcherParts;
 #[serde(try_from = "MatcherParts", into = "MatcherParts")]
 pub struct LabelMatcher {
     parts: MatcherParts,
-    regex: Option<Regex>,
+    pattern: Option<LazyPattern>,
+}
+
+/// A regular expression that is compiled on its first use, so that a budget can refuse it before.
+#[derive(Clone, Debug)]
+struct LazyPattern {
+    estimated_bytes: usize,
+    /// `None` if a stored pattern no longer compiles, which then matches nothing.
+    regex: OnceLock<Option<Arc<Regex>>>,
 }
 
 /// Conditions that must all hold. The empty set matches everything.
@@ -34,7 +47,7 @@ impl LabelMatcher {
     /// # Errors
     /// The name is empty, or the regular expression is invalid or too large.
     pub fn new(name: &str, operator: MatchOperator, value: &str) -> Result<Self, String> {
-        MatcherParts { name: name.to_owned(), value: value.to_owned(), operator }.try_into()
+        Self::checked(MatcherParts { name: name.to_owned(), value: value.to_owned(), operator })
     }
 
     /// Parses one matcher. Its value may contain commas without quotes.
@@ -42,7 +55,25 @@ impl LabelMatcher {
     /// # Errors
     /// Says what is wrong with the text.
     pub fn parse(text: &str) -> Result<Self, String> {
-        syntax::parse(text)?.try_into()
+        Self::checked(syntax::parse(text)?)
+    }
+
+    fn checked(parts: MatcherParts) -> Result<Self, String> {
+        let matcher = Self::try_from(parts)?;
+
+        // The estimate covers two automata, so a smaller pattern is sure to fit.
+        if matcher.pattern_bytes() > 2 * REGEX_BYTES_MAX {
+            compile(matcher.value(), REGEX_BYTES_MAX)
+                .map_err(|why| invalid(matcher.name(), &why))?;
+        }
+        Ok(matcher)
+    }
+
+    /// Returns about how much memory its regular expression takes in use, if it has one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn pattern_bytes(&self) -> usize {
+        self.pattern.as_ref().map_or(0, |pattern| pattern.estimated_bytes)
     }
 
     /// Returns the name of the label.
@@ -67,10 +98,14 @@ impl LabelMatcher {
     #[must_use]
     pub fn matches(&self, labels: &LabelSet) -> bool {
         let value = labels.value(self.name());
-        let is_found = self
-            .regex
-            .as_ref()
-            .map_or_else(|| value == self.value(), |regex| regex.is_match(value));
+        let is_found = match &self.pattern {
+            Some(pattern) => {
+                let regex =
+                    pattern.regex.get_or_init(|| compile(self.value(), IN_USE_BYTES_MAX).ok());
+                regex.as_ref().is_some_and(|regex| regex.is_match(value))
+            }
+            None => value == self.value(),
+        };
         is_found == self.is_positive()
     }
 
@@ -111,6 +146,21 @@ impl MatcherSet {
         self.0.iter().all(|matcher| matcher.matches(labels))
     }
 
+    /// Returns a sentence for the user if the regular expressions take more than one request may bring.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn pattern_excess(&self) -> Option<String> {
+        let bytes = distinct_pattern_bytes(self.0.iter());
+        describe_excess("these matchers", bytes, SET_PATTERN_BYTES_MAX)
+    }
+
+    /// Frees the compiled regular expressions. A later use compiles them again.
+    pub(crate) fn drop_compiled_patterns(&mut self) {
+        for pattern in self.0.iter_mut().filter_map(|matcher| matcher.pattern.as_mut()) {
+            pattern.regex.take();
+        }
+    }
+
     /// Puts the matchers in the order that they have in Alertmanager's group keys.
     pub(crate) fn sort(&mut self) {
         self.0.sort_by(|left, right| left.parts.cmp(&right.parts));
@@ -125,12 +175,14 @@ impl TryFrom<MatcherParts> for LabelMatcher {
             return Err("a matcher needs a label name".to_owned());
         }
 
-        let is_regex = matches!(parts.operator, MatchOperator::Regex | MatchOperator::NotRegex);
-        let regex = is_regex.then(|| compile(&parts.value)).transpose();
-        let regex = regex.map_err(|why| {
-            format!("the regular expression for {:?} is invalid: {why}", parts.name)
-        })?;
-        Ok(Self { parts, regex })
+        if !matches!(parts.operator, MatchOperator::Regex | MatchOperator::NotRegex) {
+            return Ok(Self { parts, pattern: None });
+        }
+        let source = anchored(&parts.value).map_err(|why| invalid(&parts.name, &why))?;
+        check_syntax(&source).map_err(|why| invalid(&parts.name, &why))?;
+
+        let estimated_bytes = estimated_bytes(&parts.value);
+        Ok(Self { parts, pattern: Some(LazyPattern { estimated_bytes, regex: OnceLock::new() }) })
     }
 }
 
@@ -185,16 +237,33 @@ pub fn parse_labels(words: impl IntoIterator<Item: AsRef<str>>) -> Result<LabelS
     Ok(labels)
 }
 
-fn compile(pattern: &str) -> Result<Regex, String> {
+/// Returns the memory that the matchers' regular expressions take in use. Equal ones are shared.
+#[expect(single_use_lifetimes, reason = "an `impl` argument cannot have an anonymous one")]
+pub(crate) fn distinct_pattern_bytes<'a>(
+    matchers: impl Iterator<Item = &'a LabelMatcher>,
+) -> usize {
+    let mut seen = HashSet::new();
+    let distinct =
+        matchers.filter(|matcher| matcher.pattern.is_some() && seen.insert(matcher.value()));
+    distinct.map(LabelMatcher::pattern_bytes).fold(0, usize::saturating_add)
+}
+
+fn anchored(pattern: &str) -> Result<String, String> {
     // The group makes the anchors apply to every alternative of a pattern like `a|b`.
-    let anchored = format!("^(?:{})$", go_regex::translate(pattern)?);
-    RegexBuilder::new(&anchored).size_limit(REGEX_BYTES_MAX).build().map_err(|error| {
-        // The lines before the last one show the translated pattern, which the user has not written.
-        let text = error.to_string();
-        text.lines().last().unwrap_or_default().trim_start_matches("error: ").to_owned()
-    })
+    Ok(format!("^(?:{})$", go_regex::translate(pattern)?))
+}
+
+fn compile(pattern: &str, size_limit: usize) -> Result<Arc<Regex>, String> {
+    compile_shared(&anchored(pattern)?, size_limit).map_err(|why| last_line(&why.to_string()))
+}
+
+fn invalid(name: &str, why: &str) -> String {
+    format!("the regular expression for {name:?} is invalid: {why}")
 }
 
 pub(crate) const MATCHERS_MAX: usize = 256;
 /// The bound on a compiled expression. It has room for a list of a thousand host names.
 const REGEX_BYTES_MAX: usize = 4 << 20;
+/// The bound on one that was accepted. It leaves room for an estimate that was too low.
+const IN_USE_BYTES_MAX: usize = 4 * REGEX_BYTES_MAX;
+const SET_PATTERN_BYTES_MAX: usize = 16 << 20;

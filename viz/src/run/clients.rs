@@ -193,7 +193,7 @@ impl EventLoop {
                     true => WorkerPool::of(&request, client.is_stranger),
                     false => WorkerPool::of_member(&request),
                 };
-                let share = WorkerShare { pool, source: client.source() };
+                let share = WorkerShare::new(pool, client.source(), client.http.origin());
                 self.requests.push(target, request, client.origin(), share);
             }
         }

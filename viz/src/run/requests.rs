@@ -25,7 +25,8 @@ impl EventLoop {
             // The new request supersedes the watcher's earlier one.
             self.requests.cancel(slot);
             let request = HttpRequest::post_json(HISTORY, body);
-            let share = WorkerShare { pool: WorkerPool::Members, source: client.source() };
+            let share =
+                WorkerShare::new(WorkerPool::SampleQueries, client.source(), client.http.origin());
             self.requests.push(
                 ResponseTarget::Watcher { slot, number },
                 request,

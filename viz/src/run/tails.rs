@@ -50,7 +50,8 @@ impl EventLoop {
 
             // The certificate may have expired since the handshake.
             client.read_certificate(wall_ms);
-            let share = WorkerShare { pool: WorkerPool::TailPolls, source: client.source() };
+            let share =
+                WorkerShare::new(WorkerPool::TailPolls, client.source(), client.http.origin());
             let target = ResponseTarget::Tail { slot };
             self.requests.push(target, tail.begin_poll(), client.origin(), share);
         }

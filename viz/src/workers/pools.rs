@@ -3,7 +3,10 @@
 //! A pool is a number of requests that may be in flight. Any thread takes any of them.
 
 use std::net::IpAddr;
-use strobe_broker::api::{LogRequestKind, is_sample_push, is_sign_in_path};
+use strobe_broker::api::{
+    LogRequestKind, is_sample_push, is_sample_query, is_sign_in_path, share_of,
+};
+use strobe_wire::message::RequestOrigin;
 
 use crate::http_connection::HttpRequest;
 
@@ -12,6 +15,8 @@ use crate::http_connection::HttpRequest;
 pub(crate) enum WorkerPool {
     /// Those who have signed in, and everybody on an open listener.
     Members,
+    /// Members' queries of samples.
+    SampleQueries,
     /// The sign-in page's files, health checks, and requests that will be refused.
     Strangers,
     /// Requests that wait for the hash of a password or for a provider of single sign-on.
@@ -30,12 +35,32 @@ pub(crate) enum WorkerPool {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct WorkerShare {
     pub(crate) pool: WorkerPool,
-    pub(crate) source: IpAddr,
+    pub(crate) source: ShareHolder,
+}
+
+/// Who has a share of a pool.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ShareHolder {
+    Address(IpAddr),
+    /// A hash of a key or a session. Many users may come through one proxy.
+    Credentials(u64),
+}
+
+impl WorkerShare {
+    pub(crate) fn new(pool: WorkerPool, address: IpAddr, origin: &RequestOrigin) -> Self {
+        let source = if pool.keeps_a_worker() {
+            ShareHolder::Credentials(share_of(origin))
+        } else {
+            ShareHolder::Address(address)
+        };
+        Self { pool, source }
+    }
 }
 
 impl WorkerPool {
-    pub(super) const ALL: [Self; 8] = [
+    pub(super) const ALL: [Self; 9] = [
         Self::Members,
+        Self::SampleQueries,
         Self::Strangers,
         Self::SignIns,
         Self::SampleWrites,
@@ -45,8 +70,9 @@ impl WorkerPool {
         Self::TailPolls,
     ];
     /// The pools of a listener that asks for no sign-in.
-    pub(super) const OPEN: [Self; 6] = [
+    pub(super) const OPEN: [Self; 7] = [
         Self::Members,
+        Self::SampleQueries,
         Self::SampleWrites,
         Self::SmallLogPushes,
         Self::LogPushes,
@@ -74,6 +100,7 @@ impl WorkerPool {
             Some(LogRequestKind::Query) => Self::LogQueries,
             Some(LogRequestKind::TailPoll) => Self::TailPolls,
             None if is_sample_push(path) => Self::SampleWrites,
+            None if is_sample_query(path) => Self::SampleQueries,
             None => Self::Members,
         }
     }
@@ -82,10 +109,19 @@ impl WorkerPool {
         matches!(self, Self::SampleWrites | Self::LogPushes | Self::SmallLogPushes)
     }
 
+    /// Returns whether the pool has one more worker, which is only for somebody who has no request in flight.
+    pub(super) fn keeps_a_worker(self) -> bool {
+        matches!(self, Self::Members | Self::SampleQueries | Self::LogQueries)
+    }
+
     /// The size of the pool, given `viz.workers`.
     pub(super) fn size(self, workers: usize) -> usize {
+        self.common_size(workers) + usize::from(self.keeps_a_worker())
+    }
+
+    fn common_size(self, workers: usize) -> usize {
         match self {
-            Self::Members | Self::SampleWrites => workers,
+            Self::Members | Self::SampleQueries | Self::SampleWrites => workers,
             Self::Strangers => STRANGER_WORKERS,
             Self::SignIns => SIGN_IN_WORKERS,
             Self::LogPushes | Self::LogQueries => workers.div_ceil(2),

@@ -226,14 +226,17 @@ impl RequestQueue {
 
         // The source with the fewest workers goes first, so one that floods mostly delays itself.
         let considered = match pool {
-            WorkerPool::Members | WorkerPool::TailPolls => 1,
+            WorkerPool::TailPolls => 1,
             _ if pool.is_for_writes() => CONSIDERED_WRITES_MAX,
             _ => usize::MAX,
         };
         let waiting = self.waiting[pool as usize].iter().take(considered).enumerate();
-        let next = waiting
-            .min_by_key(|(_, request)| busy().filter(|share| *share == request.share).count());
-        next.map(|(index, _)| index)
+        let counts = waiting.map(|(index, request)| {
+            (index, busy().filter(|share| *share == request.share).count())
+        });
+        let (index, count) = counts.min_by_key(|(_, count)| *count)?;
+        let is_last_worker = busy().count() + 1 == pool.size(self.workers);
+        (count == 0 || !(is_last_worker && pool.keeps_a_worker())).then_some(index)
     }
 
     fn flush(&mut self, registry: &Registry) -> io::Result<()> {
@@ -276,22 +279,43 @@ mod tests {
     use std::os::unix::net::UnixListener;
 
     #[test]
-    fn busy_log_pools_hold_up_neither_each_other_nor_metrics() {
+    fn no_busy_pool_holds_up_another() {
         let tickets = Arc::new(TicketTable::default());
         let mut queue = RequestQueue::new(PathBuf::new(), Token(0), 2, Arc::clone(&tickets));
         let mut is_taken = |path| {
             let request = HttpRequest::post_json(path, String::new());
             let pool = WorkerPool::of(&request, false);
-            let share = WorkerShare { pool, source: [127, 0, 0, 1].into() };
+            let share = WorkerShare::new(pool, [127, 0, 0, 1].into(), &RequestOrigin::default());
             let before = tickets.lock().len();
             queue.push(ResponseTarget::Tail { slot: 0 }, request, RequestOrigin::default(), share);
             before < tickets.lock().len()
         };
 
-        for path in ["/loki/api/v1/query", "/v1/logs", "/loki/api/v1/tail", "/api/v1/write"] {
+        for path in [
+            "/loki/api/v1/query",
+            "/v1/logs",
+            "/loki/api/v1/tail",
+            "/api/v1/write",
+            "/api/v1/query_range",
+            "/api/v2/alerts",
+        ] {
             assert!(is_taken(path), "{path}");
             while is_taken(path) {}
         }
+    }
+
+    #[test]
+    fn one_users_queries_leave_a_worker_to_another() {
+        let tickets = Arc::new(TicketTable::default());
+        let mut queue = RequestQueue::new(PathBuf::new(), Token(0), 2, Arc::clone(&tickets));
+        let mut in_flight_after = |user: &str| {
+            let origin = RequestOrigin { proxy_user: user.to_owned(), ..RequestOrigin::default() };
+            let share = WorkerShare::new(WorkerPool::SampleQueries, [127, 0, 0, 1].into(), &origin);
+            let request = HttpRequest::post_json("/api/v1/query", String::new());
+            queue.push(ResponseTarget::Tail { slot: 0 }, request, origin, share);
+            tickets.lock().len()
+        };
+        assert_eq!(["a", "a", "a", "a", "b"].map(&mut in_flight_after), [1, 2, 2, 2, 3]);
     }
 
     #[test]
@@ -309,7 +333,11 @@ mod tests {
                 ResponseTarget::Watcher { slot, number: 0 },
                 request,
                 RequestOrigin::default(),
-                WorkerShare { pool: WorkerPool::Members, source: [127, 0, 0, 1].into() },
+                WorkerShare::new(
+                    WorkerPool::Members,
+                    [127, 0, 0, 1].into(),
+                    &RequestOrigin::default(),
+                ),
             );
         }
         let mut next = || {

@@ -73,7 +73,8 @@ pub(super) fn parse_matchers(
         matchers.extend(MatcherSet::parse(text.as_ref()).map_err(ServiceError::invalid)?.0);
         check_matcher_count(matchers.len())?;
     }
-    Ok(MatcherSet(matchers))
+    let matchers = MatcherSet(matchers);
+    matchers.pattern_excess().map_or(Ok(matchers), |why| Err(ServiceError::invalid(why)))
 }
 
 pub(super) fn parse_duration_ms(

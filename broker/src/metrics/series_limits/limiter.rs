@@ -250,8 +250,10 @@ impl SeriesLimiter {
         writer: &SeriesWriter<'_>,
     ) -> Option<SeriesHandle> {
         let TableEntry { series, handle } = self.active.get_mut(&self.resolve(hash))?;
-        let handle =
-            handle.as_ref().filter(|it| writer.origin.scope.allows(|name| it.label(name)))?.clone();
+        let handle = handle
+            .as_ref()
+            .filter(|it| writer.origin.scope.allows_writing(|name| it.label(name)))?
+            .clone();
         self.usage.continue_series(series, writer.id);
 
         // A sender may move or get a new key, but not twice in a minute.

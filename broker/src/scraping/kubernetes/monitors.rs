@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 use std::io::Read;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use strobe_formats::regex_budget::PatternCosts;
 use strobe_scrape::config::PrometheusConfig;
 use strobe_scrape::kubernetes::config::ApiServer;
 use strobe_scrape::kubernetes::monitor::{KeyReference, Monitor, MonitorError, MonitorKind};
@@ -46,8 +47,16 @@ struct TranslatedMonitor {
     /// What the jobs were read from. While it stays the same, so do they, with their connections.
     texts: Vec<String>,
     jobs: Vec<PlannedJob>,
+    /// Those of the jobs' relabeling, in a confined namespace.
+    patterns: PatternCosts,
     /// Why it is refused, or what of it has no effect.
     problems: Vec<String>,
+}
+
+/// What the other monitors of a namespace leave of its budget for patterns.
+struct PatternRoom {
+    used: PatternCosts,
+    bytes_max: usize,
 }
 
 /// Fetches Secrets and ConfigMaps during one update.
@@ -119,7 +128,15 @@ impl MonitorJobs {
                     kubeconfig: self.settings.kubeconfig.as_deref(),
                 };
                 let mut translated = TranslatedMonitor::new(object, config);
-                translated.translate(&monitor, source.translated.remove(&key), &mut fetcher, now);
+                let before = source.translated.remove(&key);
+
+                // The two kinds of monitors each have half of the namespace's budget.
+                let bytes_max = self.settings.pattern_bytes_max(source.trust) / 2;
+                let mut room = PatternRoom { used: PatternCosts::default(), bytes_max };
+                if !monitor.is_trusted {
+                    source.translated.values().for_each(|other| room.used.merge(&other.patterns));
+                }
+                translated.translate(&monitor, before, room, &mut fetcher, now);
                 source.translated.insert(key, translated);
             }
         }
@@ -197,6 +214,7 @@ impl TranslatedMonitor {
             outdated_at: None,
             texts: Vec::new(),
             jobs: Vec::new(),
+            patterns: PatternCosts::default(),
             problems: Vec::new(),
         }
     }
@@ -205,6 +223,7 @@ impl TranslatedMonitor {
         &mut self,
         monitor: &Monitor<'_>,
         before: Option<Self>,
+        mut room: PatternRoom,
         fetcher: &mut KeyFetcher,
         now: Instant,
     ) {
@@ -216,9 +235,21 @@ impl TranslatedMonitor {
         let pause = if jobs.is_ok() { SECRETS_EVERY } else { RETRY_AFTER };
         self.outdated_at = has_secrets.then(|| now + pause);
 
+        let mut patterns = PatternCosts::default();
+        if let (Ok(jobs), false) = (&jobs, monitor.is_trusted) {
+            jobs.iter().flat_map(relabeling_patterns).for_each(|pattern| patterns.add(&pattern));
+        }
+        room.used.merge(&patterns);
+        if let Some(why) = room.used.excess("this namespace's monitors", room.bytes_max) {
+            self.problems = vec![format!("not scraped: {why}")];
+            self.outdated_at = Some(now + SECRETS_EVERY);
+            return;
+        }
+
         match (jobs, before) {
             (Ok(jobs), before) => {
                 self.texts = jobs.iter().map(Value::to_string).collect();
+                self.patterns = patterns;
                 self.read_jobs(monitor.is_trusted);
                 let is_same = |before: &Self| {
                     before.texts == self.texts && Arc::ptr_eq(&before.config, &self.config)
@@ -229,6 +260,7 @@ impl TranslatedMonitor {
             }
             (Err(MonitorError::Unavailable(why)), Some(before)) if !before.jobs.is_empty() => {
                 self.jobs = before.jobs;
+                self.patterns = before.patterns;
                 self.problems = vec![format!("its last credentials stay: {why}")];
             }
             (Err(why), _) => self.problems = vec![format!("not scraped: {why}")],
@@ -300,6 +332,12 @@ impl KeyFetcher {
         let data = object.and_then(|mut object| object.get_mut("data").map(Value::take));
         Ok(data.unwrap_or_default())
     }
+}
+
+fn relabeling_patterns(job: &Value) -> impl Iterator<Item = String> {
+    let lists = ["relabel_configs", "metric_relabel_configs"].into_iter();
+    let rules = lists.filter_map(|list| job[list].as_array()).flatten();
+    rules.filter_map(|rule| rule["regex"].as_str().map(str::to_owned))
 }
 
 const SECRETS_EVERY: Duration = Duration::from_secs(60);

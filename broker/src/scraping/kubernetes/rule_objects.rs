@@ -5,7 +5,8 @@ use super::watch::{ResourceWatch, WatchedResource, spec_of};
 use crate::system::threads::lock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use strobe_rules::rule_file::{RuleConfinement, rule_file_of_resource};
+use strobe_formats::regex_budget::PatternCosts;
+use strobe_rules::rule_file::{RuleConfinement, resource_pattern_costs, rule_file_of_resource};
 use strobe_scrape::kubernetes::monitor::CONFINED_INTERVAL_MS_MIN;
 use strobe_scrape::kubernetes::object::KubeObject;
 
@@ -26,6 +27,7 @@ pub(crate) struct WantedRuleFiles {
 struct RuleSource {
     namespace: String,
     trust: NamespaceTrust,
+    pattern_bytes_max: usize,
     watch: Arc<ResourceWatch>,
     translated: BTreeMap<Box<str>, TranslatedRules>,
 }
@@ -33,6 +35,8 @@ struct RuleSource {
 struct TranslatedRules {
     object: Arc<KubeObject>,
     text: Result<Arc<str>, String>,
+    /// Those of the version in force, which is an earlier one if `text` is an error.
+    patterns: PatternCosts,
 }
 
 impl RuleObjects {
@@ -46,6 +50,7 @@ impl RuleObjects {
             )),
             namespace: namespace.clone(),
             trust: *trust,
+            pattern_bytes_max: settings.pattern_bytes_max(*trust),
             translated: BTreeMap::new(),
         };
         Self { sources: settings.namespaces.iter().map(source).collect() }
@@ -68,7 +73,7 @@ impl RuleObjects {
             let objects = state.objects.clone();
             drop(state);
 
-            source.translate(objects);
+            source.translate(&objects);
             source.add_files(&mut wanted, problems);
         }
         wanted
@@ -84,20 +89,51 @@ impl WantedRuleFiles {
 }
 
 impl RuleSource {
-    fn translate(&mut self, objects: BTreeMap<Box<str>, Arc<KubeObject>>) {
+    fn translate(&mut self, objects: &BTreeMap<Box<str>, Arc<KubeObject>>) {
         let confinement = (self.trust == NamespaceTrust::Confined).then_some(RuleConfinement {
             namespace: &self.namespace,
             interval_ms_min: CONFINED_INTERVAL_MS_MIN,
         });
-        let mut before = std::mem::take(&mut self.translated);
+        let is_current = |known: &TranslatedRules, object| Arc::ptr_eq(&known.object, object);
+        let has_changed = self.translated.len() != objects.len()
+            || !self
+                .translated
+                .values()
+                .zip(objects.values())
+                .all(|(known, object)| is_current(known, object));
+        if !has_changed {
+            return;
+        }
+        self.translated.retain(|key, _| objects.contains_key(key));
 
+        // An object that was refused gets another chance, since the change may have made room for it.
         for (key, object) in objects {
-            let known = before.remove(&key).filter(|known| Arc::ptr_eq(&known.object, &object));
-            let translated = known.unwrap_or_else(|| {
-                let text = rule_file_of_resource(&spec_of(&object), confinement);
-                TranslatedRules { text: text.map(Arc::from).map_err(|why| why.to_string()), object }
-            });
-            self.translated.insert(key, translated);
+            if self
+                .translated
+                .get(key)
+                .is_some_and(|known| is_current(known, object) && known.text.is_ok())
+            {
+                continue;
+            }
+            let before = self.translated.remove(key);
+            let spec = spec_of(object);
+            let mut patterns = PatternCosts::default();
+            let mut total = PatternCosts::default();
+            if confinement.is_some() {
+                patterns = resource_pattern_costs(&spec);
+                total.merge(&patterns);
+                self.translated.values().for_each(|other| total.merge(&other.patterns));
+            }
+
+            let text = match total.excess("this namespace's rules", self.pattern_bytes_max) {
+                Some(why) => Err(why),
+                None => rule_file_of_resource(&spec, confinement).map_err(|why| why.to_string()),
+            };
+            if text.is_err() {
+                patterns = before.map(|before| before.patterns).unwrap_or_default();
+            }
+            let (object, text) = (Arc::clone(object), text.map(Arc::from));
+            self.translated.insert(key.clone(), TranslatedRules { object, text, patterns });
         }
     }
 

@@ -39,6 +39,21 @@ impl KubeSettings {
         })
     }
 
+    pub(crate) fn confined_namespaces(&self) -> impl Iterator<Item = &str> {
+        let confined =
+            self.namespaces.iter().filter(|(_, trust)| **trust == NamespaceTrust::Confined);
+        confined.map(|(name, _)| name.as_str())
+    }
+
+    /// Returns the memory that the patterns of a namespace's rules may take. Those of its monitors may take as much.
+    pub(super) fn pattern_bytes_max(&self, trust: NamespaceTrust) -> usize {
+        if trust == NamespaceTrust::Trusted {
+            return usize::MAX;
+        }
+        let share = CONFINED_PATTERN_BYTES_MAX / self.confined_namespaces().count().max(1);
+        share.min(NAMESPACE_PATTERN_BYTES_MAX)
+    }
+
     pub(crate) fn is_enabled(&self) -> bool {
         self.has_pod_states || !self.namespaces.is_empty()
     }
@@ -61,3 +76,7 @@ fn namespace_names(text: &str) -> Result<Vec<String>, String> {
         None => Ok(names),
     }
 }
+
+const NAMESPACE_PATTERN_BYTES_MAX: usize = 16 << 20;
+/// Of all confined namespaces together.
+const CONFINED_PATTERN_BYTES_MAX: usize = 128 << 20;

@@ -2,6 +2,8 @@
 //!
 //! An HTTP server in the same process needs none of them: it calls [`crate::Broker::answer_http`] on its own threads.
 
+use super::fair_queue::FairSender;
+use crate::access::fair_share::share_of;
 use crate::access::routes::sign_in::is_sign_in_path;
 use crate::api::control;
 use crate::api::dashboard::{self, GRANT_PATH};
@@ -10,6 +12,7 @@ use crate::api::services::Services;
 use crate::copies::{COPY_PATH, MARKS_PATH, ROOM_PATH, SHORTFALL_PATH};
 use crate::forwarding::WINDOW_PATH;
 use crate::http::log_paths::LogRequestKind;
+use crate::http::query_paths::is_sample_query;
 use crate::http::requester::Requester;
 use crate::http::response;
 use crate::logs::stream_owners::{PEER_PUSH_KEYS_PATH, PEER_PUSH_PATH};
@@ -22,37 +25,40 @@ use crate::peers::{FORWARD_PATH, LOG_QUERY_PATH, LOG_TAIL_PATH, PING_PATH};
 use crate::scraping::TARGET_IDS_PATH;
 use crate::sessions::{IncomingRequest, SessionServer, StreamAddress};
 use crate::system::error::BrokerError;
-use crate::system::threads::{StopFlag, lock, spawn, wake};
+use crate::system::threads::{StopFlag, spawn, wake};
+use std::cell::Cell;
 use std::os::unix::net::UnixListener;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
-use std::sync::{Arc, Mutex};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use strobe_wire::message::HttpAnswer;
 
 /// The network loop's ends of the queues to and from the thread pools. Dropping it ends the threads.
 pub(crate) struct RequestPools {
-    from_dashboards: SyncSender<QueuedRequest>,
-    from_brokers: SyncSender<QueuedRequest>,
-    forwarded: SyncSender<QueuedRequest>,
-    sign_ins: SyncSender<QueuedRequest>,
-    writes: SyncSender<QueuedRequest>,
+    from_dashboards: FairSender<QueuedRequest>,
+    sample_queries: FairSender<QueuedRequest>,
+    from_brokers: FairSender<QueuedRequest>,
+    forwarded: FairSender<QueuedRequest>,
+    sign_ins: FairSender<QueuedRequest>,
+    writes: FairSender<QueuedRequest>,
     /// The series that this broker owns, of writes to others. These wait for no broker's pool but `copies`.
-    writes_of_brokers: SyncSender<QueuedRequest>,
+    writes_of_brokers: FairSender<QueuedRequest>,
     /// Writes to the copies that this broker holds, and lists of scrape targets. These never wait for a broker.
-    copies: SyncSender<QueuedRequest>,
+    copies: FairSender<QueuedRequest>,
     logs: LogPools,
+    next_share: Cell<u64>,
     services: Arc<Services>,
     pub(super) responses: Receiver<QueuedResponse>,
 }
 
 /// One pool for each [`LogRequestKind`]. Those for other brokers never wait for a broker themselves.
 struct LogPools {
-    pushes: SyncSender<QueuedRequest>,
-    queries: SyncSender<QueuedRequest>,
-    tail_polls: SyncSender<QueuedRequest>,
-    pushes_of_brokers: SyncSender<QueuedRequest>,
-    queries_of_brokers: SyncSender<QueuedRequest>,
-    tail_polls_of_brokers: SyncSender<QueuedRequest>,
+    pushes: FairSender<QueuedRequest>,
+    queries: FairSender<QueuedRequest>,
+    tail_polls: FairSender<QueuedRequest>,
+    pushes_of_brokers: FairSender<QueuedRequest>,
+    queries_of_brokers: FairSender<QueuedRequest>,
+    tail_polls_of_brokers: FairSender<QueuedRequest>,
 }
 
 /// A request that waits for a thread.
@@ -76,7 +82,7 @@ impl RequestPools {
         // A dashboard's query waits for other brokers. With a single pool, two brokers could fill theirs with such
         // queries, and neither would have a thread left to answer the other.
         let (sender, responses) = channel();
-        let from_dashboards = start_pool(parts, services, &sender)?;
+        let from_dashboards = start_pool_of(SHARED_POOL_THREADS, parts, services, &sender)?;
         let from_brokers = start_pool(parts, services, &sender)?;
 
         // A forwarded request may wait for agreement or a mail server, which must hold up no broker's query.
@@ -86,7 +92,7 @@ impl RequestPools {
         let sign_ins = start_pool(parts, services, &sender)?;
         let logs = LogPools {
             pushes: start_pool_of(2 * WRITE_THREADS, parts, services, &sender)?,
-            queries: start_pool(parts, services, &sender)?,
+            queries: start_pool_of(SHARED_POOL_THREADS, parts, services, &sender)?,
             tail_polls: start_pool(parts, services, &sender)?,
             pushes_of_brokers: start_pool_of(WRITE_THREADS, parts, services, &sender)?,
             queries_of_brokers: start_pool(parts, services, &sender)?,
@@ -94,9 +100,11 @@ impl RequestPools {
         };
         Ok(Self {
             logs,
+            sample_queries: start_pool_of(SHARED_POOL_THREADS, parts, services, &sender)?,
             writes: start_pool_of(WRITE_THREADS, parts, services, &sender)?,
             writes_of_brokers: start_pool_of(WRITE_THREADS, parts, services, &sender)?,
             copies: start_pool_of(COPY_THREADS, parts, services, &sender)?,
+            next_share: Cell::new(0),
             from_dashboards,
             from_brokers,
             forwarded,
@@ -143,6 +151,7 @@ impl RequestPools {
                 Some(LogRequestKind::Query) => (&self.logs.queries, *stream),
                 Some(LogRequestKind::TailPoll) => (&self.logs.tail_polls, *stream),
                 None if is_sample_push(&request.path) => (&self.writes, *stream),
+                None if is_sample_query(&request.path) => (&self.sample_queries, *stream),
                 None => (&self.from_dashboards, *stream),
             },
             IncomingRequest::Peer(stream, request, _) => match request.path.as_str() {
@@ -161,9 +170,18 @@ impl RequestPools {
                 _ => (&self.from_brokers, *stream),
             },
         };
-        let requester = sessions.take_origin(stream).map(Requester::from).unwrap_or_default();
+        let origin = sessions.take_origin(stream);
 
-        if queue.try_send(QueuedRequest { request, requester }).is_err() {
+        // In the other pools each request is a share of its own, so they are served in order, by all threads.
+        let shared_pools = [&self.from_dashboards, &self.sample_queries, &self.logs.queries];
+        let is_shared = shared_pools.into_iter().any(|pool| std::ptr::eq(pool, queue));
+        let share = match &origin {
+            Some(origin) if is_shared => share_of(origin),
+            _ => self.next_share.replace(self.next_share.get().wrapping_add(1)),
+        };
+
+        let requester = origin.map(Requester::from).unwrap_or_default();
+        if !queue.try_send(share, QueuedRequest { request, requester }, QUEUED_REQUESTS_MAX) {
             let busy = "too many queries are pending; retry later";
             sessions.answer(stream, response::error(503, "unavailable", busy));
         }
@@ -174,7 +192,7 @@ fn start_pool(
     parts: &BrokerParts,
     services: &Arc<Services>,
     responses: &Sender<QueuedResponse>,
-) -> Result<SyncSender<QueuedRequest>, BrokerError> {
+) -> Result<FairSender<QueuedRequest>, BrokerError> {
     start_pool_of(POOL_THREADS, parts, services, responses)
 }
 
@@ -183,19 +201,14 @@ fn start_pool_of(
     parts: &BrokerParts,
     services: &Arc<Services>,
     responses: &Sender<QueuedResponse>,
-) -> Result<SyncSender<QueuedRequest>, BrokerError> {
-    let (sender, queue) = sync_channel(QUEUED_REQUESTS_MAX);
-    let queue = Arc::new(Mutex::new(queue));
-
+) -> Result<FairSender<QueuedRequest>, BrokerError> {
+    let sender = FairSender::new(thread_count);
     for _ in 0..thread_count {
-        let (services, queue) = (Arc::clone(services), Arc::clone(&queue));
+        let (services, queue) = (Arc::clone(services), sender.queue());
         let (responses, waker) = (responses.clone(), Arc::clone(&parts.waker));
         parts.threads.spawn("strobe-query", move || {
-            loop {
-                // A statement of its own, so that the lock is released before the request is answered.
-                let next = lock(&queue).recv();
-                let Ok(request) = next else { return };
-                if responses.send(answer(&services, request)).is_err() {
+            while let Some(response) = queue.run_next(|request| answer(&services, request)) {
+                if responses.send(response).is_err() {
                     return;
                 }
                 wake(&waker);
@@ -272,6 +285,8 @@ fn accept_operators(listener: &UnixListener, services: &Arc<Services>, stopping:
 /// Requests that may wait for each pool. One more is answered with 503.
 const QUEUED_REQUESTS_MAX: usize = 64;
 const POOL_THREADS: usize = 2;
+/// One more, which is kept for a requester who has no request running.
+const SHARED_POOL_THREADS: usize = POOL_THREADS + 1;
 /// A write mostly waits for the next commit, so this is how many can share one.
 const WRITE_THREADS: usize = 8;
 /// One origin writes two WALs and its history at once.

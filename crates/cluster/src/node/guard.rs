@@ -4,7 +4,7 @@ use super::requests::READ_CONTEXT_BYTES;
 use super::{ClusterNode, NodeError};
 use crate::codec;
 use bytes::Bytes;
-use raft::eraftpb::{Message, MessageType};
+use raft::eraftpb::{EntryType, Message, MessageType};
 
 impl ClusterNode {
     /// Passes a peer's message to raft, if it is plausible. `image` is empty except for a snapshot.
@@ -39,6 +39,12 @@ impl ClusterNode {
     }
 
     fn is_plausible(&self, message: &Message) -> bool {
+        // Raft would parse a proposed change of membership with protobuf 2.28, which recurses without a bound
+        // (RUSTSEC-2024-0437). Only a leader proposes one, and only to itself.
+        if proposes_membership(message) {
+            return false;
+        }
+
         let raft = &self.raft.raft;
         let last = raft.raft_log.last_index();
         if message.term < raft.term {
@@ -75,6 +81,47 @@ impl ClusterNode {
     }
 }
 
+fn proposes_membership(message: &Message) -> bool {
+    message.get_msg_type() == MessageType::MsgPropose
+        && message.entries.iter().any(|entry| entry.get_entry_type() != EntryType::EntryNormal)
+}
+
 fn is_snapshot(message: &Message) -> bool {
     message.get_msg_type() == MessageType::MsgSnapshot
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{AgreedState, NodeConfig, NodeIdentity, RaftStore};
+    use raft::eraftpb::Entry;
+    use redb::{Database, backends::InMemoryBackend};
+    use std::time::{Duration, Instant};
+
+    #[test]
+    fn a_deeply_nested_proposal_does_not_reach_raft() {
+        let database = Database::builder().create_with_backend(InMemoryBackend::new()).unwrap();
+        let identity = NodeIdentity { cluster: 7, broker: 1, disk: 1 };
+        RaftStore::init(&database, identity, "a:1", &AgreedState::default()).unwrap();
+        #[expect(clippy::disallowed_methods, reason = "the start of a simulated clock")]
+        let mut now = Instant::now();
+        let store = RaftStore::open(database).unwrap();
+        let mut node = ClusterNode::new(store, NodeConfig::usual(1), now).unwrap();
+        while !node.is_leader() {
+            now += Duration::from_millis(50);
+            node.on_timeout(now).unwrap();
+            while node.poll(now).unwrap().is_some() {}
+        }
+
+        for kind in [EntryType::EntryConfChange, EntryType::EntryConfChangeV2] {
+            // Each byte opens a group of the unknown field 15.
+            let mut entry = Entry { data: vec![0x7b; 500_000].into(), ..Entry::default() };
+            entry.set_entry_type(kind);
+            let mut message = Message { from: 1, to: 1, ..Message::default() };
+            message.set_msg_type(MessageType::MsgPropose);
+            message.entries.push(entry);
+            node.step_raft(codec::MessageRecord::of(&message), Bytes::new(), 1).unwrap();
+        }
+        assert_eq!(node.refused, 2);
+    }
 }

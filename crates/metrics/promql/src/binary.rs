@@ -179,14 +179,16 @@ pub(crate) fn vectors(
     // Two series of the "one" side at the same step are an error even if nothing matches them, as long as
     // both sides have a sample at that step.
     let mut live = None;
-    for (signature, group) in groups.iter().filter(|(_, group)| 1 < group.len()) {
+    for (signature, group) in
+        groups.iter().filter(|(_, group)| 1 < group.len() && !meter.tolerates_duplicates)
+    {
         let live = live.get_or_insert_with(|| live_steps(many));
         meter.spend(group.iter().map(|series| series.values.stored.len()).sum())?;
         check_one_side(group, live, signature, if swapped { "left" } else { "right" })?;
     }
 
     let mut member_counts: HashMap<SeriesLabels, usize> = HashMap::new();
-    if matches!(matching.cardinality, Cardinality::OneToOne) {
+    if matches!(matching.cardinality, Cardinality::OneToOne) && !meter.tolerates_duplicates {
         for series in many {
             *member_counts.entry(matching.signature(&series.labels)).or_default() += 1;
         }
@@ -382,7 +384,8 @@ impl<'a> MatchedSeries<'a> {
             return Ok(());
         };
 
-        if self.merger.merge(&mut known.values, &values)? {
+        if self.merger.merge(&mut known.values, &values)? && !self.merger.meter.tolerates_duplicates
+        {
             return Err(QueryError::Execution(format!("{error_text}: {}", known.labels)));
         }
         Ok(())

@@ -41,6 +41,8 @@ pub(crate) struct WorkMeter<'a> {
     pub(crate) values_max: usize,
     work: AtomicU64,
     pub(crate) memory: QueryMemory,
+    /// Whether one of several series is used where PromQL allows only one: see [`crate::owners`].
+    pub(crate) tolerates_duplicates: bool,
 }
 
 impl CallerHandle {
@@ -140,7 +142,7 @@ impl<'a> WorkMeter<'a> {
     /// Creates a meter without a memory limit.
     pub(crate) fn new(deadline: Deadline<'a>, values_max: usize) -> Self {
         let memory = QueryMemory::new(usize::MAX, Arc::default());
-        Self { deadline, values_max, work: AtomicU64::new(0), memory }
+        Self { deadline, values_max, work: AtomicU64::new(0), memory, tolerates_duplicates: false }
     }
 
     /// Sets the memory budget.

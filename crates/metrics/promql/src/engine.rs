@@ -11,6 +11,7 @@ use crate::limits::QueryLimits;
 use crate::memory::QueryMemory;
 use crate::notes::QueryNotes;
 use crate::options::ReadOptions;
+use crate::owners::SeriesOwners;
 use crate::parse::{parse, parse_for_step};
 use crate::peers::{PeerSelection, PeerSelectionResult, PeerSelector, PeerStores};
 use crate::pushdown::{self, StepsQuestion};
@@ -103,6 +104,15 @@ impl QueryEngine {
     #[must_use]
     pub fn with_options(self, options: ReadOptions) -> Self {
         Self { options, ..self }
+    }
+
+    /// Keeps the series of each limited writer from deciding the results about others. This is no longer PromQL, and
+    /// only for the queries of Strobe's own rules.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_owners(mut self, owners: SeriesOwners) -> Self {
+        self.options.owners = owners;
+        self
     }
 
     /// Chooses the dialect of this engine, and of those made from it.
@@ -305,13 +315,15 @@ impl QueryEngine {
         deadline.check()?;
 
         let memory = QueryMemory::new(limits.memory_max, Arc::clone(&self.peak_bytes));
+        let mut meter = WorkMeter::new(deadline, limits.run_values_max()).with_memory(memory);
+        meter.tolerates_duplicates = !self.options.owners.is_empty();
         Ok(Evaluation {
             store: &self.store,
             peer_selector: self.peer_selector.as_deref(),
             options: &self.options,
             scope: &self.scope,
             limits,
-            meter: WorkMeter::new(deadline, limits.run_values_max()).with_memory(memory),
+            meter,
             range,
             samples_scanned: AtomicU64::new(0),
             budget: ReadBudget::default(),

@@ -30,6 +30,7 @@ impl Evaluation<'_> {
 
     fn value_of(&self, expr: &Expr, steps: StepGrid) -> Result<ExpressionValue, QueryError> {
         if let Some(shortcut) = self.shortcut_for(steps)
+            && !self.mixes_owners(expr)
             && let Some(vector) = shortcut.expression(self, expr)?
         {
             return Ok(ExpressionValue::Vector(vector));
@@ -105,7 +106,7 @@ impl Evaluation<'_> {
             if matches!(&left, ExpressionValue::Vector(vector) if vector.is_empty()) {
                 return Ok(left);
             }
-            return combine(expr.op, modifier, [left, self.eval(&expr.rhs, steps)?], &self.meter);
+            return self.join(expr, [left, self.eval(&expr.rhs, steps)?]);
         }
 
         // The side that needs more memory goes first, while the value of the other is not held yet.
@@ -115,8 +116,8 @@ impl Evaluation<'_> {
         } else {
             (self.eval(&expr.lhs, steps)?, self.eval(&expr.rhs, steps)?)
         };
-        if self.version == PromQlVersion::V2 {
-            return combine(expr.op, modifier, [left, right], &self.meter);
+        if self.version == PromQlVersion::V2 || self.meter.tolerates_duplicates {
+            return self.join(expr, [left, right]);
         }
 
         if let (ExpressionValue::Vector(left), ExpressionValue::Vector(right)) = (&left, &right)
@@ -134,6 +135,22 @@ impl Evaluation<'_> {
                     .map(ExpressionValue::Vector)
             }
             value => Ok(value),
+        }
+    }
+
+    fn join(
+        &self,
+        expr: &BinaryExpr,
+        operands: [ExpressionValue; 2],
+    ) -> Result<ExpressionValue, QueryError> {
+        let modifier = expr.modifier.as_ref();
+        let is_by_owner = modifier.is_some_and(|modifier| modifier.matching.is_some())
+            && self.has_owned_operand(&[&expr.lhs, &expr.rhs]);
+        match operands {
+            [ExpressionValue::Vector(left), ExpressionValue::Vector(right)] if is_by_owner => {
+                self.join_by_owner(expr, left, right).map(ExpressionValue::Vector)
+            }
+            operands => combine(expr.op, modifier, operands, &self.meter),
         }
     }
 
@@ -176,6 +193,11 @@ impl Evaluation<'_> {
         }
         if aggregation == Aggregation::Quantile {
             self.annotate_quantile(&parameter);
+        }
+
+        if self.has_owned_operand(&[&expr.expr]) {
+            let vector = self.vector(&expr.expr, steps)?;
+            return self.aggregate_by_owner(aggregation, vector, modifier, &parameter);
         }
 
         // Directly over stored series there is a faster way, which does not build the labels of each.

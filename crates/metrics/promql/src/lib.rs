@@ -20,6 +20,7 @@ mod error;
 mod limits;
 mod options;
 mod overlay;
+mod owners;
 mod peers;
 mod scope;
 mod scope_text;
@@ -117,6 +118,8 @@ pub use {
     annotations::is_warning,
     native_histograms::{HistogramSeries, regroup_histograms},
     notes::is_approximation,
+    owners::{SeriesOwner, SeriesOwners},
     parse::prettify,
+    patterns::query_patterns,
     version::PromQlVersion,
 };

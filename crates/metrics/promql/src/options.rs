@@ -1,6 +1,7 @@
 //! How an engine reads, where that differs from answering a client out of the store.
 
 use crate::overlay::SeriesOverlay;
+use crate::owners::SeriesOwners;
 
 /// The options of an engine. The default reads the store as Prometheus would.
 #[derive(Clone, Debug, Default)]
@@ -12,4 +13,5 @@ pub struct ReadOptions {
     pub prefers_minutes: bool,
     /// The step of a subquery that names none. Default: one minute.
     pub subquery_step_ms: Option<i64>,
+    pub(crate) owners: SeriesOwners,
 }

@@ -1,11 +1,14 @@
 //! Strings and regular expressions in a query. They are written for Go, but promql-parser looks for escapes in
 //! backticks too, and compiles patterns as Rust's.
 
+use crate::syntax::operands;
 use crate::tokens::{Token, TokenKind, first_token, unquote};
 use promql_parser::label::MatchOp;
 use promql_parser::parser::Expr;
 use promql_parser::util::escape_string;
+use regex::Regex;
 use std::collections::HashMap;
+use std::sync::LazyLock;
 use strobe_formats::go_regex;
 
 /// Parses a query. The parser is given every string in double quotes, and translated patterns. The original
@@ -44,6 +47,44 @@ pub(crate) fn parse_with_patterns(text: &str) -> Result<Expr, String> {
     Ok(expr)
 }
 
+/// Frees the programs that the parser has compiled. The evaluator reads only the patterns' texts.
+pub(crate) fn drop_compiled_patterns(expr: &mut Expr) {
+    static PLACEHOLDER: LazyLock<Regex> = LazyLock::new(|| Regex::new("").expect("it is valid"));
+    let selector = match expr {
+        Expr::VectorSelector(selector) => selector,
+        Expr::MatrixSelector(matrix) => &mut matrix.vs,
+        other => return operands(other).into_iter().for_each(drop_compiled_patterns),
+    };
+    for matcher in &mut selector.matchers.matchers {
+        if let MatchOp::Re(regex) | MatchOp::NotRe(regex) = &mut matcher.op {
+            regex.clone_from(&PLACEHOLDER);
+        }
+    }
+}
+
+/// Returns the patterns of the matchers and filters in a PromQL or LogQL query, without parsing or compiling it.
+#[must_use]
+pub fn query_patterns(mut text: &str) -> Vec<String> {
+    let mut patterns = Vec::new();
+    let mut is_pattern = false;
+    let mut follows_pattern = false;
+    while !text.is_empty() {
+        let Token { kind, length } = first_token(text);
+        let Some((word, rest)) = text.split_at_checked(length.max(1)) else { break };
+        text = rest;
+        if kind.is_none() {
+            continue;
+        }
+
+        // LogQL has `|~ "a" or "b"`, and the stage `regexp`.
+        let is_taken = is_pattern && kind == Some(TokenKind::Text);
+        patterns.extend(unquote(word).filter(|_| is_taken));
+        is_pattern = word.ends_with('~') || word == "regexp" || word == "or" && follows_pattern;
+        follows_pattern = is_taken;
+    }
+    patterns
+}
+
 fn restore_patterns(expr: &mut Expr, originals: &HashMap<String, String>) {
     let selector = match expr {
         Expr::VectorSelector(selector) => selector,
@@ -77,6 +118,13 @@ fn restore_patterns(expr: &mut Expr, originals: &HashMap<String, String>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn patterns_are_found_in_both_languages() {
+        let query = r#"rate({a=~"1", b="no", c !~ # x
+            `2`} |= "no" or "no" |~ "3" or "4" | regexp "5é" | größe =~ '6' [5m])"#;
+        assert_eq!(query_patterns(query), ["1", "2", "3", "4", "5é", "6"]);
+    }
 
     /// As Go reads them; a tree has each as it was written.
     #[test]

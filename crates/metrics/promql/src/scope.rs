@@ -5,13 +5,14 @@
 
 use crate::error::QueryError;
 use crate::scope_text::{read_matchers, write_matchers};
+use crate::series_labels::SeriesLabels;
 use crate::value::NAME;
 use regex::Regex;
 use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 use strobe_formats::go_regex;
-use strobe_store::{LabelMatcher, MatchOp, compile_pattern};
+use strobe_store::{CompiledMatcher, LabelMatcher, MatchOp, StoreError};
 use strobe_wire::message::Hello;
 use strobe_wire::schema::Column;
 
@@ -24,8 +25,8 @@ pub struct LabelScope {
 struct ScopeLimit {
     text: String,
     matchers: Vec<LabelMatcher>,
-    /// For each matcher, its pattern if it has one.
-    patterns: Vec<Option<Regex>>,
+    /// For each of `matchers`.
+    compiled: Vec<CompiledMatcher>,
 }
 
 impl LabelScope {
@@ -69,6 +70,20 @@ impl LabelScope {
     /// Returns whether something is in the scope. `label` looks up its labels; an absent one counts as empty.
     pub fn allows<'a>(&self, label: impl Fn(&str) -> Option<&'a str>) -> bool {
         (0..self.matchers().len()).all(|index| self.holds(index, &label))
+    }
+
+    /// Returns whether a writer with this scope may store a series.
+    #[doc(hidden)]
+    pub fn allows_writing<'a>(&self, label: impl Fn(&str) -> Option<&'a str>) -> bool {
+        !self.is_limited() || self.allows(&label) && !label(NAME).is_some_and(is_broker_metric)
+    }
+
+    /// Returns whether a series with these labels is in the scope under some metric name.
+    pub(crate) fn allows_labels(&self, labels: &SeriesLabels) -> bool {
+        let mut matchers = self.matchers().iter().enumerate();
+        matchers.all(|(index, matcher)| {
+            matcher.name == NAME || self.holds(index, |name| Some(labels.value(name)))
+        })
     }
 
     /// Returns whether a host is in the scope, by its `instance`, its `job` and the labels of its agent.
@@ -151,28 +166,44 @@ impl LabelScope {
         matchers.dedup();
         let text = write_matchers(&matchers)?;
 
-        let compile = |matcher: &LabelMatcher| match matcher.op {
-            MatchOp::Equal | MatchOp::NotEqual => Ok(None),
-            MatchOp::Regex | MatchOp::NotRegex => {
-                compile_pattern(&matcher.value).map(Some).map_err(|why| {
-                    format!("{:?} is not a valid regular expression: {why}", matcher.value)
-                })
-            }
+        let compile = |matcher: &LabelMatcher| {
+            CompiledMatcher::new(matcher).map_err(|error| match error {
+                StoreError::Pattern { value, why, .. } => {
+                    format!("{value:?} is not a valid regular expression: {why}")
+                }
+                other => other.to_string(),
+            })
         };
-        let patterns = matchers.iter().map(compile).collect::<Result<_, _>>()?;
-        Ok(Self { limit: Some(Arc::new(ScopeLimit { text, matchers, patterns })) })
+        let compiled = matchers.iter().map(compile).collect::<Result<_, _>>()?;
+        Ok(Self { limit: Some(Arc::new(ScopeLimit { text, matchers, compiled })) })
     }
 
     /// Tests the matcher at `index`.
     fn holds<'a>(&self, index: usize, label: impl Fn(&str) -> Option<&'a str>) -> bool {
         let Some(limit) = &self.limit else { return true };
-        let (matcher, pattern) = (&limit.matchers[index], &limit.patterns[index]);
-
-        let value = label(&matcher.name).unwrap_or("");
-        let fits = pattern.as_ref().map_or(value == matcher.value, |it| it.is_match(value));
-        fits == matches!(matcher.op, MatchOp::Equal | MatchOp::Regex)
+        let matcher = &limit.compiled[index];
+        matcher.matches(label(&matcher.name).unwrap_or(""))
     }
 }
+
+/// Returns whether only brokers write a metric. Pages and default rules believe it, whatever its labels.
+pub(crate) fn is_broker_metric(name: &str) -> bool {
+    let Some(rest) = name.strip_prefix("strobe_") else { return false };
+    rest.starts_with("check_") || BROKER_METRICS.contains(&rest)
+}
+
+/// Without their prefix `strobe_`. All that begin with `strobe_check_` count too.
+const BROKER_METRICS: [&str; 9] = [
+    "finding",
+    "heartbeat_timestamp_seconds",
+    "kubernetes_object_refused",
+    "log_new_pattern",
+    "log_output_lag_seconds",
+    "log_pattern_info",
+    "log_pattern_lines_total",
+    "log_stream_lines_total",
+    "target_info",
+];
 
 fn host_label<'a>(host: &'a Hello, name: &str) -> Option<&'a str> {
     match name {

@@ -5,8 +5,10 @@ use md5::{Digest, Md5};
 use regex::{Captures, Regex};
 use std::fmt;
 use std::num::NonZeroU64;
+use std::sync::Arc;
 use strobe_config::labels::LabelSet;
 use strobe_config::yaml::{FileProblem, YamlNode};
+use strobe_formats::regex_budget::compile_shared;
 
 /// Prints as it was written, on one line.
 #[derive(Debug)]
@@ -14,7 +16,7 @@ pub struct RelabelRule {
     action: RelabelAction,
     sources: Vec<String>,
     separator: String,
-    regex: Regex,
+    regex: Arc<Regex>,
     target: String,
     replacement: String,
     dialect: ScrapeDialect,
@@ -40,6 +42,15 @@ enum RelabelAction {
 #[must_use]
 pub fn relabel(rules: &[RelabelRule], mut labels: LabelSet) -> Option<LabelSet> {
     (rules.iter().all(|rule| rule.apply(&mut labels)) && !labels.0.is_empty()).then_some(labels)
+}
+
+/// Returns the port of a Kubernetes target, if the rule that drops the target is one that selects a port.
+#[must_use]
+pub fn unwanted_port(rules: &[RelabelRule], mut labels: LabelSet) -> Option<String> {
+    let rule = rules.iter().find(|rule| !rule.apply(&mut labels))?;
+    let [source] = &rule.sources[..] else { return None };
+    let is_port = source.ends_with("_port_name") || source.ends_with("_port_number");
+    is_port.then(|| labels.value(source).to_owned())
 }
 
 impl RelabelRule {
@@ -140,7 +151,7 @@ impl RelabelRule {
             action: RelabelAction::read(node)?,
             sources: node.optional("source_labels", YamlNode::texts)?.unwrap_or_default(),
             separator: text("separator", ";")?,
-            regex: Regex::new(&pattern)
+            regex: compile_shared(&pattern, REGEX_BYTES_MAX)
                 .map_err(|why| invalid(why.to_string().lines().last().unwrap_or_default()))?,
             target: text("target_label", "")?,
             replacement: text("replacement", "$1")?,
@@ -229,3 +240,6 @@ fn expand(template: &str, groups: &Captures<'_>) -> String {
 }
 
 const NO_TARGET: &str = "this action needs a valid label name in `target_label`";
+
+/// The default of the library.
+const REGEX_BYTES_MAX: usize = 10 << 20;

@@ -995,7 +995,7 @@ groups:
       last_exit_reason: topk without (reason) (1, max without ($source) ({__name__=~"kube_pod_(init_)?container_status_last_terminated_reason", exported_pod=""} == 1))
       finished_pod: kube_pod_status_phase{phase=~"Succeeded|Failed", exported_pod=""} == 1 or kube_pod_deletion_timestamp{exported_pod=""}
       unwatched_cluster: |-
-        up{job="strobe-kubernetes"} == 0
+        up{job="strobe-kubernetes", namespace=""} == 0
         or (group by (cluster) (kube_pod_info offset 10m) or group by (cluster) (kube_pod_info offset 1h))
           unless group by (cluster) (kube_pod_info)
     rules:

@@ -75,6 +75,11 @@ impl AlertDispatcher {
         now_ms: i64,
     ) -> Result<String, DispatchError> {
         let now_ms = self.advance(now_ms);
+
+        // This comes first, because the other checks compile the patterns.
+        if let Some(why) = self.silences.pattern_excess(&record.silence, now_ms) {
+            return Err(DispatchError::Invalid(why));
+        }
         record.check(now_ms)?;
         let id = &record.silence.id;
         let old = (!id.is_empty()).then(|| self.find_silence(id)).transpose()?;

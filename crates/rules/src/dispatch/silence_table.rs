@@ -10,8 +10,9 @@ use super::silence_schedule::SilenceSchedule;
 use super::timer_queue::TimerQueue;
 use crate::duration::DAY_MS;
 use crate::labels::LabelSet;
-use crate::matcher::MatchOperator;
+use crate::matcher::{MatchOperator, distinct_pattern_bytes};
 use std::collections::{BTreeMap, BTreeSet};
+use strobe_formats::regex_budget::describe_excess;
 
 #[derive(Debug, Default)]
 pub(super) struct SilenceTable {
@@ -64,6 +65,33 @@ impl SilenceTable {
             annotations: annotations.clone(),
             schedule: schedule.clone(),
         })
+    }
+
+    /// Returns a sentence for the user if the patterns of a silence do not fit in the budget of its author or of all.
+    /// Expired silences do not count, nor does the one that `added` replaces.
+    pub(super) fn pattern_excess(&self, added: &AlertSilence, now_ms: i64) -> Option<String> {
+        // In a state that is over its budget, the silences that exist can still be extended.
+        let old = self.entries.get(&hash_key([added.id.as_str()]));
+        let is_same = old.is_some_and(|old| {
+            old.silence.matchers == added.matchers
+                && old.silence.state(now_ms) != SilenceState::Expired
+        });
+        if is_same || added.matchers.0.iter().all(|matcher| matcher.pattern_bytes() == 0) {
+            return None;
+        }
+
+        let bytes_of = |is_counted: &dyn Fn(&AlertSilence) -> bool| {
+            let others = self.entries.values().map(|entry| &entry.silence).filter(|silence| {
+                silence.id != added.id && silence.state(now_ms) != SilenceState::Expired
+            });
+            let counted = others.chain([added]).filter(|silence| is_counted(silence));
+            distinct_pattern_bytes(counted.flat_map(|silence| &silence.matchers.0))
+        };
+        let author = format!("the silences of {:.100?}", added.by);
+        let own_bytes = bytes_of(&|silence| silence.by == added.by);
+        (added.matchers.pattern_excess())
+            .or_else(|| describe_excess(&author, own_bytes, AUTHOR_PATTERN_BYTES_MAX))
+            .or_else(|| describe_excess("all silences", bytes_of(&|_| true), PATTERN_BYTES_MAX))
     }
 
     /// Removes expired silences, the oldest first, until `added` fits. Returns whether it does.
@@ -159,6 +187,9 @@ impl SilenceTable {
         self.timers.set(key, Some(next_ms));
         // The index and the counts change only when a silence begins or ceases to apply.
         if (state == SilenceState::Active) == indexed_value.is_some() {
+            if state == SilenceState::Expired {
+                silence.matchers.drop_compiled_patterns();
+            }
             return;
         }
 
@@ -170,6 +201,7 @@ impl SilenceTable {
             }
             alerts.count_silence(&silence.matchers, -1);
             *alert_count = 0;
+            silence.matchers.drop_compiled_patterns();
         } else {
             // Many silences share their alertname. The rarest value keeps the lists short.
             let equalities = silence
@@ -191,5 +223,7 @@ impl SilenceTable {
 
 const SILENCES_MAX: usize = 20_000;
 const TEXT_BYTES_MAX: usize = 8 << 20;
+const PATTERN_BYTES_MAX: usize = 128 << 20;
+const AUTHOR_PATTERN_BYTES_MAX: usize = 32 << 20;
 /// How long an expired silence is listed, as by Alertmanager's default.
 const RETENTION_MS: i64 = 5 * DAY_MS;

@@ -10,6 +10,8 @@ use crate::yaml::{self, FileProblem, YamlNode};
 use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
+use strobe_formats::regex_budget::PatternCosts;
+use strobe_promql::query_patterns;
 
 /// A rule file without faults.
 #[derive(Clone, Debug)]
@@ -80,6 +82,18 @@ impl RuleFile {
             Err(problem) => reader.problems.push(problem),
         }
         Err(RuleFileError { problems: reader.problems })
+    }
+
+    /// Returns the regular expressions that its rules keep between evaluations.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn pattern_costs(&self) -> PatternCosts {
+        let mut costs = PatternCosts::default();
+        for rule in self.rules() {
+            let queries = rule.promql_queries().chain(rule.is_logql().then(|| rule.query()));
+            queries.flat_map(query_patterns).for_each(|pattern| costs.add(&pattern));
+        }
+        costs
     }
 
     /// Returns whether a broker from before log rules would refuse or misread the file.

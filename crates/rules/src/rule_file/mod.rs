@@ -26,6 +26,6 @@ pub(crate) use holding::AlertHolding;
 #[doc(hidden)]
 pub use recording_rules::RecordingRules;
 #[doc(hidden)]
-pub use resource::{ResourceError, RuleConfinement, rule_file_of_resource};
+pub use resource::{ResourceError, RuleConfinement, resource_pattern_costs, rule_file_of_resource};
 #[doc(hidden)]
 pub use ruler::{RulerGroup, to_yaml};

@@ -7,8 +7,12 @@ use super::RuleFile;
 use crate::duration::parse_ms;
 use crate::rule_template::RuleTemplate;
 use promql_parser::label::{MatchOp, Matcher};
-use promql_parser::parser::{Expr, VectorSelector};
+use promql_parser::parser::{
+    BinModifier, Expr, LabelModifier, VectorMatchCardinality, VectorSelector,
+};
 use serde_json::{Map, Value, json};
+use strobe_formats::regex_budget::PatternCosts;
+use strobe_promql::query_patterns;
 
 /// The limits of an object outside a trusted namespace.
 #[derive(Clone, Copy, Debug)]
@@ -51,6 +55,17 @@ pub fn rule_file_of_resource(
         return Err(ResourceError::Invalid("an expression is LogQL, and not PromQL".to_owned()));
     }
     Ok(text)
+}
+
+/// Returns the regular expressions in an object's expressions. Unlike its translation, this compiles none.
+#[must_use]
+pub fn resource_pattern_costs(spec: &Value) -> PatternCosts {
+    let rules = items(&spec["groups"]).flat_map(|group| items(&group["rules"]));
+    let mut costs = PatternCosts::default();
+    for pattern in rules.filter_map(|rule| rule["expr"].as_str()).flat_map(query_patterns) {
+        costs.add(&pattern);
+    }
+    costs
 }
 
 fn translate_group(
@@ -116,10 +131,16 @@ fn confine(expr: &mut Expr, matcher: &Matcher) -> Result<(), ResourceError> {
         Expr::Paren(paren) => confine(&mut paren.expr, matcher),
         Expr::Unary(unary) => confine(&mut unary.expr, matcher),
         Expr::Aggregate(aggregate) => {
+            // `by ()` means the same as no modifier, and is not printed.
+            aggregate.modifier.take_if(
+                |modifier| matches!(modifier, LabelModifier::Include(names) if names.is_empty()),
+            );
             aggregate.param.iter_mut().try_for_each(|param| confine(param, matcher))?;
             confine(&mut aggregate.expr, matcher)
         }
         Expr::Binary(binary) => {
+            binary.modifier.iter_mut().for_each(drop_empty_ignoring);
+            binary.modifier.take_if(|modifier| *modifier == BinModifier::default());
             confine(&mut binary.lhs, matcher)?;
             confine(&mut binary.rhs, matcher)
         }
@@ -131,6 +152,15 @@ fn confine(expr: &mut Expr, matcher: &Matcher) -> Result<(), ResourceError> {
         Expr::NumberLiteral(_) | Expr::StringLiteral(_) => Ok(()),
         Expr::Extension(_) => Err(ResourceError::NeedsTrust("this form of expression")),
     }
+}
+
+/// `ignoring ()` means the same as no list of labels, and is printed only before `group_left` or `group_right`.
+fn drop_empty_ignoring(modifier: &mut BinModifier) {
+    use VectorMatchCardinality::{ManyToMany, OneToOne};
+    let is_ungrouped = matches!(modifier.card, OneToOne | ManyToMany);
+    modifier.matching.take_if(|matching| {
+        is_ungrouped && matches!(matching, LabelModifier::Exclude(names) if names.is_empty())
+    });
 }
 
 fn confine_selector(selector: &mut VectorSelector, matcher: &Matcher) -> Result<(), ResourceError> {
@@ -198,6 +228,11 @@ mod tests {
     fn every_selector_gets_the_namespace() {
         for (expr, selectors) in [
             ("1", 0),
+            ("sum(x) by ()", 1),
+            ("sum without () (x) / on () count by () (y)", 2),
+            ("x / ignoring () y > bool ignoring () z unless ignoring () w", 4),
+            ("x * on () group_left () y * ignoring () group_right () z", 3),
+            ("x offset -5m + x offset 90s + +x + rate(x[1h30m] @ start()) - 0x10 * Inf", 4),
             (r#"up{namespace="other", z="1", a=~"x\\.y|\""} == 0"#, 1),
             (
                 "topk(scalar(a), -rate(b[5m] offset 1h)) / on (x) group_left (y) max_over_time((c > 0)[1h:1m])",

@@ -9,7 +9,7 @@ use strobe_promql::SeriesLabels;
 /// The hosts that one rule waits for in one round.
 #[derive(Default)]
 pub(super) struct AbsentHosts {
-    /// The further labels of each host that is rebooting, by its name.
+    /// The labels of each host that is rebooting, by its name.
     rebooting: OnceCell<HashMap<String, Vec<SeriesLabels>>>,
 }
 
@@ -29,7 +29,12 @@ impl AbsentHosts {
         let rebooting = self.rebooting.get_or_init(|| read_rebooting(query, round));
         // Two sites may each have a host of this name.
         let mut namesakes = host_names(series).filter_map(|name| rebooting.get(name)).flatten();
-        namesakes.any(|host| labels_agree(host, series)).then_some(REBOOTING)
+        namesakes
+            .any(|host| {
+                labels_agree(&host.without(&source_labels()), series)
+                    && round.owners.may_decide(host, series)
+            })
+            .then_some(REBOOTING)
     }
 }
 
@@ -40,7 +45,7 @@ pub(super) fn is_switched_off(
     round: &mut EvaluationRound<'_>,
 ) -> bool {
     let Some(host) = rule.not_always_on_host(series) else { return false };
-    !round.liveness().is_ok_and(|liveness| liveness.is_up(host))
+    !round.liveness().is_ok_and(|liveness| liveness.is_up(host, series))
 }
 
 fn read_rebooting(
@@ -51,13 +56,16 @@ fn read_rebooting(
     // If the announcements cannot be read nothing waits: one alert too many is better than one too few.
     let Ok(answer) = round.query(query) else { return rebooting };
 
-    // A target on the host has another job and instance.
-    let source_labels = [INSTANCE, "job"].map(str::to_owned);
     for sample in answer.samples {
         let name = sample.labels.value(INSTANCE).to_owned();
-        rebooting.entry(name).or_default().push(sample.labels.without(&source_labels));
+        rebooting.entry(name).or_default().push(sample.labels);
     }
     rebooting
+}
+
+/// A target on the host has another job and instance.
+fn source_labels() -> [String; 2] {
+    [INSTANCE, "job"].map(str::to_owned)
 }
 
 pub(super) const NOT_ALWAYS_ON: &str = "its host is not always on";

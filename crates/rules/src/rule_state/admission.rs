@@ -5,7 +5,7 @@ use super::round::EvaluationRound;
 use super::subset_index::SubsetIndex;
 use crate::labels::{LabelFingerprint, LabelSet};
 use crate::rule_file::{AlertDeferral, RuleDefinition};
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 use strobe_promql::SeriesLabels;
 
 /// Changes the `alerts` of a result, given those of the round `before`.
@@ -16,7 +16,7 @@ pub(super) fn admit(
     round: &mut EvaluationRound<'_>,
 ) {
     if !round.follows_prometheus(rule) {
-        keep_identities(before, alerts, round.now_ms);
+        keep_identities(before, alerts, round);
     }
 
     for deferral in &rule.deferrals {
@@ -25,8 +25,10 @@ pub(super) fn admit(
         }
         let covered = covered_labels(deferral, round);
         alerts.retain(|key, alert| {
+            let labels = alert.series_labels();
+            let mut covering = covered.get(&labels.only(&deferral.equal)).into_iter().flatten();
             is_firing(before, *key)
-                || !covered.contains(&alert.series_labels().only(&deferral.equal))
+                || !covering.any(|other| round.owners.may_decide(other, &labels))
         });
     }
 }
@@ -36,11 +38,11 @@ pub(super) fn admit(
 fn keep_identities(
     before: &BTreeMap<LabelFingerprint, ActiveAlert>,
     alerts: &mut BTreeMap<LabelFingerprint, ActiveAlert>,
-    now_ms: i64,
+    round: &EvaluationRound<'_>,
 ) {
     let older: SubsetIndex<LabelFingerprint> = before
         .iter()
-        .filter(|(_, alert)| alert.may_have_gained_labels(now_ms))
+        .filter(|(_, alert)| alert.may_have_gained_labels(round.now_ms))
         .map(|(key, alert)| (alert.series_labels(), *key))
         .collect();
     if older.is_empty() {
@@ -52,7 +54,10 @@ fn keep_identities(
         // Of several series, the first continues the alert and the others are new.
         let labels = alerts[&key].series_labels();
         let is_free = |old_key: &&LabelFingerprint| {
-            alerts.get(*old_key).is_none_or(|current| !current.has_kept_labels)
+            // Where the old series goes on, one with a team's label is somebody else's.
+            alerts.get(*old_key).is_none_or(|current| {
+                !current.has_kept_labels && round.owners.may_decide(&labels, &current.series)
+            })
         };
         let Some(old_key) = older.subsets_of(&labels).find(is_free) else { continue };
         let Some(mut alert) = alerts.remove(&key) else { continue };
@@ -64,20 +69,20 @@ fn keep_identities(
     }
 }
 
-/// Returns the `equal` labels of the alerts that are deferred to.
+/// Returns the alerts that are deferred to, by their `equal` labels.
 fn covered_labels(
     deferral: &AlertDeferral,
     round: &mut EvaluationRound<'_>,
-) -> HashSet<SeriesLabels> {
+) -> HashMap<SeriesLabels, Vec<SeriesLabels>> {
     // If `ALERTS` cannot be read nothing waits: one alert too many is better than one too few.
-    let Ok(answer) = round.query(&deferral.query) else { return HashSet::new() };
+    let Ok(answer) = round.query(&deferral.query) else { return HashMap::new() };
 
-    let mut covered = HashSet::new();
+    let mut covered = HashMap::<_, Vec<_>>::new();
     for sample in answer.samples {
         let own: LabelSet = sample.labels.without(&["alertstate".to_owned()]).iter().collect();
         // Nobody hears of a silenced alert, so it cannot speak for another.
         if !round.source.is_silenced_alone(&round.settings.routed_labels(&own)) {
-            covered.insert(sample.labels.only(&deferral.equal));
+            covered.entry(sample.labels.only(&deferral.equal)).or_default().push(sample.labels);
         }
     }
     covered

@@ -8,8 +8,8 @@ use super::end_evidence::{EndEvidence, EndState};
 use super::round::{EvaluationRound, INSTANCE, SourceLiveness, UP, labels_agree};
 use super::source::RecordedSample;
 use crate::rule_file::{AlertHolding, RuleDefinition};
-use std::collections::{HashMap, HashSet};
-use strobe_promql::SeriesLabels;
+use std::collections::{BTreeMap, HashMap, HashSet};
+use strobe_promql::{SeriesLabels, SeriesOwner, SeriesOwners};
 
 /// Gathers evidence about the alerts of one rule in one round.
 pub(super) struct EvidenceGatherer<'a> {
@@ -51,7 +51,8 @@ pub(super) enum AbsenceVerdict {
 struct SeriesIndex {
     /// Keyed without the metric's name, which a comparison keeps and `bool` drops.
     by_labels: HashMap<SeriesLabels, f64>,
-    largest_by_instance: HashMap<String, f64>,
+    largest_by_instance: HashMap<String, BTreeMap<SeriesOwner, f64>>,
+    owners: SeriesOwners,
     /// The labels that the rule sets to nothing. They may change while the alert stays the same.
     erased_names: Vec<String>,
     /// The keys of `by_labels` without those, if there are any.
@@ -346,7 +347,7 @@ impl<'a> EvidenceGatherer<'a> {
         }
 
         let is_sending =
-            liveness == SourceLiveness::Up || present.largest_by_instance.contains_key(instance);
+            liveness == SourceLiveness::Up || present.largest_of_instance(&alert.series).is_some();
         Ok(match (liveness, gap) {
             (SourceLiveness::HostDown | SourceLiveness::Down, _) => {
                 Unknown(DoubtCause::Outage, lost(instance))
@@ -384,8 +385,8 @@ impl<'a> EvidenceGatherer<'a> {
         let Some(selector) = &facts.first_selector else { return true };
         let Ok(times) = self.ask(&format!("timestamp({selector})"), round) else { return false };
         let instance = alert.series.value(INSTANCE);
-        let of_host = times.largest_by_instance.get(instance).filter(|_| !instance.is_empty());
-        let seconds = times.by_labels.get(&alert.series.without_name()).or(of_host);
+        let of_host = times.largest_of_instance(&alert.series).filter(|_| !instance.is_empty());
+        let seconds = times.by_labels.get(&alert.series.without_name()).copied().or(of_host);
         // Samples are read at the query's time, which lags by the group's `query_offset`.
         let held_ms = alert.held_ms - (round.now_ms - round.query_ms);
         seconds.is_some_and(|seconds| (held_ms - ARRIVAL_MS) as f64 <= seconds * 1000.0)
@@ -422,6 +423,8 @@ impl<'a> EvidenceGatherer<'a> {
         let query =
             format!("last_over_time({selector}[{range_ms}ms]) and on (instance, job) (up == 0)");
         let lost_series = self.ask(&query, round)?.by_labels.keys().take(LOST_SERIES_MAX);
+        let lost_series =
+            lost_series.filter(|series| round.owners.may_decide(series, &alert.series));
         let contributing = lost_series.filter(|series| labels_agree(&alert.series, series));
         Ok(contributing.map(|series| series.value(INSTANCE)).min().map(str::to_owned))
     }
@@ -455,17 +458,18 @@ impl<'a> EvidenceGatherer<'a> {
         round: &mut EvaluationRound<'_>,
     ) -> Result<&SeriesIndex, String> {
         let rule = self.rule;
-        let read = || round.query(query).map(|answer| SeriesIndex::new(answer.samples, rule));
+        let read = || Ok(SeriesIndex::new(round.query(query)?.samples, rule, round.owners.clone()));
         self.answers.entry(query.to_owned()).or_insert_with(read).as_ref().map_err(String::clone)
     }
 }
 
 impl SeriesIndex {
-    fn new(samples: Vec<RecordedSample>, rule: &RuleDefinition) -> Self {
-        let mut index = Self { erased_names: rule.erased_label_names(), ..Self::default() };
+    fn new(samples: Vec<RecordedSample>, rule: &RuleDefinition, owners: SeriesOwners) -> Self {
+        let mut index = Self { erased_names: rule.erased_label_names(), owners, ..Self::default() };
         for RecordedSample { mut labels, value } in samples {
-            let largest =
-                index.largest_by_instance.entry(labels.value(INSTANCE).to_owned()).or_insert(value);
+            let of_instance =
+                index.largest_by_instance.entry(labels.value(INSTANCE).to_owned()).or_default();
+            let largest = of_instance.entry(index.owners.owner_of(&labels)).or_insert(value);
             *largest = largest.max(value);
             labels.set(strobe_promql::NAME, String::new());
             if !index.erased_names.is_empty() {
@@ -474,6 +478,15 @@ impl SeriesIndex {
             index.by_labels.insert(labels, value);
         }
         index
+    }
+
+    /// Returns the largest value among the series that have the instance of `series`, and a say about it.
+    fn largest_of_instance(&self, series: &SeriesLabels) -> Option<f64> {
+        let subject = self.owners.owner_of(series);
+        let all = self.largest_by_instance.get(series.value(INSTANCE))?.iter();
+        all.filter(|(owner, _)| owner.may_decide(&subject))
+            .map(|(_, value)| *value)
+            .reduce(f64::max)
     }
 
     /// Returns whether it has a series that makes the same alert as `series`.

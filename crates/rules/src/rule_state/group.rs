@@ -5,6 +5,7 @@ use super::round::{EvaluationRound, INSTANCE, UP};
 use super::rule::RuleState;
 use super::source::{RecordedSample, RuleDataSource, RuleSettings};
 use crate::alert::ReportedAlert;
+use crate::default_rules::DEFAULT_RULES_NAME;
 use crate::labels::LabelSet;
 use crate::rule_file::{ALERTS, RuleGroup, RuleKind};
 use std::collections::BTreeSet;
@@ -30,7 +31,9 @@ impl RuleGroupState {
     /// Creates the state of a group in which nothing is pending or firing.
     #[must_use]
     pub fn new(group: RuleGroup, settings: RuleSettings) -> Self {
-        let rules = group.rules.iter().cloned().map(RuleState::new).collect();
+        let is_default = group.file == DEFAULT_RULES_NAME;
+        let rules = group.rules.iter().cloned().map(RuleState::new);
+        let rules = rules.map(|rule| RuleState { is_default, ..rule }).collect();
         Self { group, settings, rules }
     }
 
@@ -79,6 +82,7 @@ impl RuleGroupState {
             query_ms: now_ms.saturating_sub(self.group.query_offset_ms),
             limit: self.group.limit,
             settings: &self.settings,
+            owners: source.series_owners(),
             source,
             liveness: None,
             changes: Vec::new(),

@@ -4,7 +4,7 @@ use super::source::{MissingDataPolicy, QueryAnswer, RecordedSample, RuleDataSour
 use crate::alert::ReportedAlert;
 use crate::rule_file::{AlertHolding, RuleDefinition};
 use std::collections::HashMap;
-use strobe_promql::SeriesLabels;
+use strobe_promql::{SeriesLabels, SeriesOwners};
 
 /// One evaluation of a group.
 pub(super) struct EvaluationRound<'a> {
@@ -15,6 +15,7 @@ pub(super) struct EvaluationRound<'a> {
     pub(super) limit: usize,
     pub(super) settings: &'a RuleSettings,
     pub(super) source: &'a mut dyn RuleDataSource,
+    pub(super) owners: SeriesOwners,
     /// Read when it is first needed, which in most rounds is never.
     pub(super) liveness: Option<Result<LivenessTable, String>>,
     pub(super) changes: Vec<ReportedAlert>,
@@ -23,6 +24,7 @@ pub(super) struct EvaluationRound<'a> {
 /// The series `up`, by instance.
 pub(super) struct LivenessTable {
     by_instance: HashMap<String, Vec<RecordedSample>>,
+    owners: SeriesOwners,
     pub(super) has_lost_hosts: bool,
 }
 
@@ -58,7 +60,10 @@ impl EvaluationRound<'_> {
     }
 
     pub(super) fn liveness(&mut self) -> Result<&LivenessTable, String> {
-        let read = || self.source.query(UP, self.query_ms).map(LivenessTable::new);
+        let read = || {
+            let answer = self.source.query(UP, self.query_ms)?;
+            Ok(LivenessTable::new(answer, self.owners.clone()))
+        };
         self.liveness.get_or_insert_with(read).as_ref().map_err(String::clone)
     }
 
@@ -83,21 +88,32 @@ impl EvaluationRound<'_> {
 }
 
 impl LivenessTable {
-    fn new(answer: QueryAnswer) -> Self {
+    fn new(answer: QueryAnswer, owners: SeriesOwners) -> Self {
         let has_lost_hosts = answer.samples.iter().any(|up| up.value == 0.0);
         let mut by_instance = HashMap::<_, Vec<_>>::new();
         for up in answer.samples.into_iter().filter(|up| !up.labels.value(INSTANCE).is_empty()) {
             by_instance.entry(up.labels.value(INSTANCE).to_owned()).or_default().push(up);
         }
-        Self { by_instance, has_lost_hosts }
+        Self { by_instance, owners, has_lost_hosts }
     }
 
-    pub(super) fn is_up(&self, instance: &str) -> bool {
-        self.by_instance.get(instance).into_iter().flatten().any(|up| up.value != 0.0)
+    /// Returns whether a host is up, as far as that concerns `series`.
+    pub(super) fn is_up(&self, instance: &str, series: &SeriesLabels) -> bool {
+        self.listed(instance, series).any(|up| up.value != 0.0)
+    }
+
+    /// Returns the `up` series of an instance that have a say about `series`.
+    fn listed(
+        &self,
+        instance: &str,
+        series: &SeriesLabels,
+    ) -> impl Iterator<Item = &RecordedSample> {
+        let all = self.by_instance.get(instance).into_iter().flatten();
+        all.filter(|up| self.owners.may_decide(&up.labels, series))
     }
 
     pub(super) fn of(&self, series: &SeriesLabels) -> SourceLiveness {
-        let listed = |instance: &str| self.by_instance.get(instance).into_iter().flatten();
+        let listed = |instance| self.listed(instance, series);
         let instance = series.value(INSTANCE);
 
         // Several jobs, or sites, may use one instance name. Any of them that fits and is up may be the source.

@@ -13,7 +13,7 @@ use crate::rule_template::{TemplateContext, sample_value};
 use gotmpl::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use strobe_promql::{NAME, SeriesLabels};
+use strobe_promql::{NAME, SeriesLabels, SeriesOwner, SeriesOwners};
 use strobe_wire::schema::STALE;
 
 /// A rule with its alerts. A clone is cheap, and serves as a snapshot.
@@ -21,6 +21,7 @@ use strobe_wire::schema::STALE;
 pub struct RuleState {
     pub(super) definition: Arc<RuleDefinition>,
     pub(super) alerts: Arc<BTreeMap<LabelFingerprint, ActiveAlert>>,
+    pub(super) is_default: bool,
     pub(super) last_error: Option<String>,
     pub(super) gap: Option<DataGap>,
     /// The series that were last recorded, and need a stale marker when they end.
@@ -32,7 +33,15 @@ pub struct RuleState {
 impl RuleState {
     pub(super) fn new(definition: Arc<RuleDefinition>) -> Self {
         let (alerts, written) = (Arc::default(), Arc::default());
-        Self { definition, alerts, last_error: None, gap: None, written, written_ms: None }
+        Self {
+            definition,
+            alerts,
+            is_default: false,
+            last_error: None,
+            gap: None,
+            written,
+            written_ms: None,
+        }
     }
 
     /// Returns the rule as it was loaded.
@@ -144,6 +153,10 @@ impl RuleState {
                 hysteresis.fires_at(sample.value) || firing.contains(&sample.labels)
             });
         }
+
+        // A default rule serves all teams, so the series of one must not make it fail.
+        let owners = if self.is_default { round.owners.clone() } else { SeriesOwners::default() };
+        let cut_owners = cut_to_shares(&mut samples, &owners);
         check_count(samples.len(), ALERTS_PER_RULE_MAX, round)?;
 
         let EvaluationRound { now_ms, settings, .. } = *round;
@@ -170,8 +183,15 @@ impl RuleState {
             // The name is set last, so that no label of the series or the rule replaces it.
             labels.set(ALERT_NAME, &rule.name);
             let annotations = rule.annotation_templates.iter();
-            let annotations =
+            let mut annotations: LabelSet =
                 annotations.map(|(name, template)| (name, context.expand(template))).collect();
+            let owner = owners.owner_of(&series);
+            if cut_owners.contains(&owner) {
+                annotations.set(
+                    "truncated",
+                    "This rule has too many alerts, and some like this one are left out.",
+                );
+            }
 
             let (active_ms, held_ms) = (now_ms, now_ms);
             let alert = ActiveAlert {
@@ -183,7 +203,9 @@ impl RuleState {
                 held_ms,
                 ..ActiveAlert::default()
             };
-            if let Some(twice) = alerts.insert(alert.labels.fingerprint(), alert) {
+            if let Some(twice) = alerts.insert(alert.labels.fingerprint(), alert)
+                && !owner.is_limited()
+            {
                 return Err(same_labels(&SeriesLabels::from_pairs(twice.labels.0)));
             }
         }
@@ -375,6 +397,30 @@ fn fire_if_due(
 
 pub(super) fn stale_marker(labels: SeriesLabels) -> RecordedSample {
     RecordedSample { labels, value: f64::from_bits(STALE) }
+}
+
+/// If there are too many samples for one rule, removes those of the limited writers who have the most. Returns them.
+fn cut_to_shares(
+    samples: &mut Vec<RecordedSample>,
+    owners: &SeriesOwners,
+) -> BTreeSet<SeriesOwner> {
+    if samples.len() <= ALERTS_PER_RULE_MAX || owners.is_empty() {
+        return BTreeSet::new();
+    }
+
+    // Each writer's samples are taken in turn. The order keeps the same alerts from round to round.
+    samples.sort_by(|one, other| one.labels.cmp(&other.labels));
+    let mut counts: BTreeMap<Vec<usize>, usize> = BTreeMap::new();
+    samples.sort_by_cached_key(|sample| {
+        let owner = owners.owner_of(&sample.labels);
+        let count = counts.entry(owner.writers().to_vec()).or_default();
+        *count += usize::from(owner.is_limited());
+        *count
+    });
+    let unlimited_count =
+        samples.partition_point(|sample| !owners.owner_of(&sample.labels).is_limited());
+    let cut = samples.split_off(ALERTS_PER_RULE_MAX.max(unlimited_count));
+    cut.iter().map(|sample| owners.owner_of(&sample.labels)).collect()
 }
 
 fn check_count(count: usize, count_max: usize, round: &EvaluationRound<'_>) -> Result<(), String> {

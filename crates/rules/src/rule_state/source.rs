@@ -4,7 +4,7 @@ use super::data_outage::DataOutage;
 use crate::labels::LabelSet;
 use crate::log_rules::NO_LOGS;
 use crate::rule_file::{RecordingRules, RuleDefinition};
-use strobe_promql::{QueryOutput, SeriesLabels};
+use strobe_promql::{QueryOutput, SeriesLabels, SeriesOwners};
 
 /// Answers the queries of rules, and keeps what they record.
 pub trait RuleDataSource {
@@ -60,6 +60,12 @@ pub trait RuleDataSource {
     #[doc(hidden)]
     fn outages(&mut self) -> &[DataOutage] {
         &[]
+    }
+
+    /// Returns the scopes of the limited writers, whose series hold back only their own alerts.
+    #[doc(hidden)]
+    fn series_owners(&mut self) -> SeriesOwners {
+        SeriesOwners::default()
     }
 
     /// Is called after each rule of a group, in their order, for a source that times them.

@@ -8,6 +8,7 @@ mod commands;
 mod dashboards;
 mod encryption;
 mod https;
+mod isolation;
 mod label_rights;
 mod programs;
 mod remote_write;

@@ -7,6 +7,7 @@ use crate::alerting::AlertingServices;
 use crate::alerting::alert_service::AlertService;
 use crate::alerting::rules::rule_set::RuleSet;
 use crate::parts::BrokerParts;
+use crate::scraping::kubernetes::settings::KubeSettings;
 use crate::system::clock::{monotonic, wall_ms};
 use crate::system::error::BrokerError;
 use crate::system::threads::{StopFlag, lock};
@@ -14,6 +15,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::thread;
 use std::time::Duration;
+use strobe_promql::LabelScope;
 
 struct RuleCoordinator {
     environment: RuleEnvironment,
@@ -29,7 +31,14 @@ struct RuleCoordinator {
 
 /// Starts the threads, which sleep while another broker does the alerting.
 pub(crate) fn start(parts: &BrokerParts, services: &AlertingServices) -> Result<(), BrokerError> {
+    let kubernetes = KubeSettings::of(&parts.config.settings).expect("checked with the config");
+    let scope_of = |namespace| {
+        LabelScope::parse(&format!("namespace={namespace:?}"))
+            .expect("a namespace has a plain name")
+    };
     let environment = RuleEnvironment {
+        auth: Arc::clone(&services.delivery.auth),
+        namespace_scopes: kubernetes.confined_namespaces().map(scope_of).collect(),
         queries: Arc::new(services.queries.with_peers(parts.peers.for_rules())),
         log_queries: services.log_queries.with_peers(parts.peers.for_rules()),
         restarted_at: (parts.logs.stats().entries > 0).then(monotonic),

@@ -1,5 +1,6 @@
 //! Answers the queries of one round of a group from the cluster's stores, and writes what it records.
 
+use crate::access::auth_service::AuthService;
 use crate::alerting::alert_service::AlertService;
 use crate::alerting::peer_service::AlertPeerService;
 use crate::alerting::rule_service::RuleService;
@@ -17,10 +18,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use strobe_cluster::kinds::targets;
 use strobe_logql::LogEngine;
-use strobe_promql::{CallerHandle, LabelScope, NAME, QueryError, StandingAnswer, StandingQuery};
+use strobe_promql::{
+    CallerHandle, LabelScope, NAME, QueryError, SeriesOwners, StandingAnswer, StandingQuery,
+};
+use strobe_rules::default_rules::DEFAULT_RULES_NAME;
 use strobe_rules::labels::LabelSet;
 use strobe_rules::log_rules::{KeywordWatch, query_logs};
-use strobe_rules::rule_file::{RecordingRules, RuleDefinition};
+use strobe_rules::rule_file::{RecordingRules, RuleDefinition, RuleGroup};
 use strobe_rules::rule_state::{DataOutage, QueryAnswer, RecordedSample, RuleDataSource};
 use strobe_store::RemoteSeries;
 use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, LABELS_MAX};
@@ -37,6 +41,9 @@ pub(super) struct RuleEnvironment {
     pub(super) rules: Arc<RuleService>,
     pub(super) alerts: Arc<AlertService>,
     pub(super) plane: Arc<PlaneHandle>,
+    pub(super) auth: Arc<AuthService>,
+    /// For each confined namespace, what its monitors and rules may write.
+    pub(super) namespace_scopes: Arc<[LabelScope]>,
     pub(super) registry: HostRegistry,
     pub(super) peers: Arc<AlertPeerService>,
     pub(super) health: BrokerHealth,
@@ -58,6 +65,8 @@ pub(super) struct BrokerDataSource<'a> {
     retired: Option<HashSet<String>>,
     reported_lost: Option<HashSet<String>>,
     outages: Option<Vec<DataOutage>>,
+    /// Whose series the queries keep apart. Only those of the default rules do.
+    pub(super) query_owners: SeriesOwners,
     /// The rules that were in force when the round was handed out.
     pub(super) rule_set: Option<&'a RuleSet>,
 }
@@ -83,6 +92,7 @@ impl<'a> BrokerDataSource<'a> {
             retired: None,
             reported_lost: None,
             outages: None,
+            query_owners: SeriesOwners::default(),
             rule_set: None,
         }
     }
@@ -126,14 +136,15 @@ impl<'a> BrokerDataSource<'a> {
     ) -> Result<StandingAnswer, QueryError> {
         self.environment.queries.run(self.caller, |query| {
             let deadline = query.deadline.within(left_ms);
+            let engine = query.engine.clone().with_owners(self.query_owners.clone());
             if let Some(standing) = self.standing.and_then(|all| all.get(expression)) {
-                return query.engine.standing(standing, at_ms, query.limits, deadline);
+                return engine.standing(standing, at_ms, query.limits, deadline);
             }
 
             // A host's stale markers are dated a millisecond before the `up` that explains them.
             let at_ms = at_ms + i64::from(expression == "up");
-            let output = query.engine.instant(expression, at_ms, query.limits, deadline)?;
-            Ok(StandingAnswer { output, warnings: query.engine.store().warnings() })
+            let output = engine.instant(expression, at_ms, query.limits, deadline)?;
+            Ok(StandingAnswer { output, warnings: engine.store().warnings() })
         })
     }
 }
@@ -236,6 +247,10 @@ impl RuleDataSource for BrokerDataSource<'_> {
         self.outages.get_or_insert_with(|| self.environment.observe_outages())
     }
 
+    fn series_owners(&mut self) -> SeriesOwners {
+        self.environment.owners(&self.environment.namespace_scopes)
+    }
+
     fn finish_rule(&mut self) {
         let now = monotonic();
         self.rule_durations.push(now - std::mem::replace(&mut self.rule_started_at, now));
@@ -243,6 +258,21 @@ impl RuleDataSource for BrokerDataSource<'_> {
 }
 
 impl RuleEnvironment {
+    /// Returns whose series the queries of a group keep apart.
+    pub(super) fn query_owners(&self, group: &RuleGroup) -> SeriesOwners {
+        match group.name.as_str() {
+            _ if group.file != DEFAULT_RULES_NAME => SeriesOwners::default(),
+            // These match on the namespace already, and have to count over all namespaces too.
+            "strobe-containers" | "strobe-kubernetes" => self.owners(&[]),
+            _ => self.owners(&self.namespace_scopes),
+        }
+    }
+
+    fn owners(&self, more: &[LabelScope]) -> SeriesOwners {
+        let of_accounts = self.auth.directory().limited_writer_scopes();
+        SeriesOwners::new(of_accounts.into_iter().chain(more.iter().cloned()))
+    }
+
     pub(super) fn observe_outages(&self) -> Vec<DataOutage> {
         // The clocks are read under the lock, so that the watch never sees time go back for that reason.
         let mut watch = lock(&self.rules.outages);

@@ -75,6 +75,7 @@ impl RuleWorker {
         let mut watches = lock(&job.watches);
         let mut source = BrokerDataSource::new(&self.environment, &job.caller, time_ms_max);
         source.standing = Some(standing);
+        source.query_owners = self.environment.query_owners(state.group());
         source.watches = Some(&mut watches);
         source.rule_set = Some(&job.rule_set);
         let changes = state.evaluate(at_ms, &mut source);

@@ -2,6 +2,7 @@
 
 use super::algorithms::ALGORITHMS;
 use super::lifetime::{CertificateLife, parse};
+use super::path_rules;
 use super::unusual::{self, OfferedChain};
 use crate::http::client::system_roots;
 use rustls::CertificateError;
@@ -82,16 +83,23 @@ impl TrustedAuthorities {
         let index = self.anchors.iter().position(|anchor| std::ptr::eq(anchor, path.anchor()));
         let root = self.roots[index.ok_or(webpki::Error::UnknownIssuer)?].as_ref().into();
 
+        let mut encoded = vec![path.end_entity().der()];
+        encoded.extend(path.intermediate_certificates().map(webpki::Cert::der).chain([root]));
+        let mut certificates = Vec::new();
+        for der in &encoded {
+            certificates.push(parse(der).or(Err(webpki::Error::BadDer))?);
+        }
+        path_rules::check(&certificates)?;
+
         let mut lives = Vec::new();
         let mut depth = 0;
-        for der in path.intermediate_certificates().map(webpki::Cert::der).chain([root]) {
-            let issuer = parse(&der).or(Err(webpki::Error::BadDer))?;
+        for issuer in certificates.iter().skip(1) {
             // webpki has refused an intermediate without basic constraints already.
-            if !unusual::may_issue(&issuer, depth, true) {
+            if !unusual::may_issue(issuer, depth, true) {
                 return Err(webpki::Error::EndEntityUsedAsCa);
             }
             depth += u32::from(issuer.subject() != issuer.issuer());
-            lives.push(CertificateLife::of(&issuer).check(time).map_err(|why| match why {
+            lives.push(CertificateLife::of(issuer).check(time).map_err(|why| match why {
                 CertificateError::ExpiredContext { time, not_after } => {
                     webpki::Error::CertExpired { time, not_after }
                 }

@@ -6,6 +6,7 @@
 
 use super::algorithms::{ALGORITHMS, is_signed};
 use super::lifetime::{CertificateLife, parse};
+use super::path_rules::{self, names_as_issuer};
 use rustls::CertificateError;
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use std::net::IpAddr;
@@ -25,6 +26,8 @@ struct IssuerSearch<'a> {
     roots: &'a [CertificateDer<'a>],
     intermediates: &'a [CertificateDer<'a>],
     time: UnixTime,
+    /// The chain of a trusted leaf may end anywhere. OpenSSL still checks the issuers that it finds.
+    is_leaf_trusted: bool,
     /// Bounds the depth too, whatever circles the server sends.
     signatures_left: u32,
 }
@@ -38,36 +41,42 @@ pub(super) fn verify(
     let leaf = parse(offered.leaf)?;
     CertificateLife::of(&leaf).check(time)?;
 
-    let issuers = if roots.contains(offered.leaf) && !has_unsupported_critical_extension(&leaf) {
-        Vec::new()
-    } else {
-        let mut search = IssuerSearch {
-            roots,
-            intermediates: offered.intermediates,
-            time,
-            signatures_left: SIGNATURES_MAX,
-        };
-        match search.issuers_of(offered.leaf, 0).filter(|_| is_understood(&leaf)) {
-            Some(issuers) => issuers,
-            None => return Ok(None),
-        }
-    };
+    let is_leaf_trusted = roots.contains(offered.leaf);
+    if !is_leaf_trusted && !is_understood(&leaf) {
+        return Ok(None);
+    }
 
-    // Whoever trusts the certificate itself has accepted its key usage.
-    if !is_for_servers(&leaf) || !key_usage_allows_tls(&leaf) && !issuers.is_empty() {
+    let mut search = IssuerSearch {
+        roots,
+        intermediates: offered.intermediates,
+        time,
+        is_leaf_trusted,
+        signatures_left: SIGNATURES_MAX,
+    };
+    let Some(path) = search.path_from(offered.leaf, 0) else { return Ok(None) };
+    if path_rules::check(&path).is_err() {
+        return Ok(None);
+    }
+
+    if !is_for_servers(&leaf) || !key_usage_allows_tls(&leaf) {
         return Err(CertificateError::InvalidPurpose);
     }
     if !has_name(&leaf, offered.name) {
         return Err(CertificateError::NotValidForName);
     }
-    Ok(Some(issuers))
+    Ok(Some(path.iter().skip(1).map(CertificateLife::of).collect()))
 }
 
-impl IssuerSearch<'_> {
-    /// `depth` counts the intermediates up to and including `der`.
-    fn issuers_of(&mut self, der: &[u8], depth: u32) -> Option<Vec<CertificateLife>> {
+impl<'a> IssuerSearch<'a> {
+    /// Returns the chain that begins with `der`. `depth` counts the intermediates up to and including `der`.
+    fn path_from(&mut self, der: &'a [u8], depth: u32) -> Option<Vec<X509Certificate<'a>>> {
         let certificate = parse(der).ok()?;
+        if self.is_leaf_trusted && names_as_issuer(&certificate, &certificate) {
+            return Some(vec![certificate]);
+        }
+
         let wanted = certificate.issuer().as_raw();
+        let mut has_candidate = false;
         for (index, candidate) in self.roots.iter().chain(self.intermediates).enumerate() {
             // Searching for the name spares parsing all of the system's roots.
             let is_root = index < self.roots.len();
@@ -75,8 +84,12 @@ impl IssuerSearch<'_> {
                 continue;
             }
             let Ok(issuer) = parse(candidate) else { continue };
-            let Ok(life) = CertificateLife::of(&issuer).check(self.time) else { continue };
-            if issuer.subject().as_raw() != wanted
+            if !names_as_issuer(&certificate, &issuer) {
+                continue;
+            }
+
+            has_candidate = true;
+            if CertificateLife::of(&issuer).check(self.time).is_err()
                 || !is_understood(&issuer)
                 || !may_issue(&issuer, depth, is_root)
             {
@@ -88,13 +101,13 @@ impl IssuerSearch<'_> {
                 continue;
             }
             let above =
-                if is_root { Some(Vec::new()) } else { self.issuers_of(candidate, depth + 1) };
-            if let Some(mut lives) = above {
-                lives.push(life);
-                return Some(lives);
+                if is_root { Some(vec![issuer]) } else { self.path_from(candidate, depth + 1) };
+            if let Some(mut path) = above {
+                path.insert(0, certificate);
+                return Some(path);
             }
         }
-        None
+        (self.is_leaf_trusted && !has_candidate).then(|| vec![certificate])
     }
 }
 
@@ -111,13 +124,6 @@ fn is_understood(certificate: &X509Certificate<'_>) -> bool {
         | ParsedExtension::ParseError { .. } => false,
         _ => !extension.critical,
     })
-}
-
-fn has_unsupported_critical_extension(certificate: &X509Certificate<'_>) -> bool {
-    certificate
-        .extensions()
-        .iter()
-        .any(|extension| extension.critical && extension.parsed_extension().unsupported())
 }
 
 pub(super) fn may_issue(
@@ -144,10 +150,7 @@ pub(super) fn may_issue(
                     || issuer.version() == X509Version::V1 && issuer.subject() == issuer.issuer())
         }
     };
-    is_authority
-        && usage.is_none_or(|usage| usage.value.key_cert_sign())
-        && is_for_servers(issuer)
-        && !has_unsupported_critical_extension(issuer)
+    is_authority && usage.is_none_or(|usage| usage.value.key_cert_sign()) && is_for_servers(issuer)
 }
 
 pub(super) fn key_usage_allows_tls(leaf: &X509Certificate<'_>) -> bool {

@@ -3,6 +3,7 @@
 use super::cache::PinnedEntries;
 use crate::error::QueryError;
 use crate::parse::parse;
+use crate::patterns::drop_compiled_patterns;
 use promql_parser::parser::Expr;
 use std::sync::{Mutex, PoisonError};
 
@@ -22,12 +23,9 @@ impl StandingQuery {
     /// # Errors
     /// The text is not valid PromQL.
     pub fn parse(text: &str) -> Result<Self, QueryError> {
-        Ok(Self {
-            expr: parse(text)?,
-            interval_ms: USUAL_INTERVAL_MS,
-            is_lazy: false,
-            pinned: Mutex::default(),
-        })
+        let mut expr = parse(text)?;
+        drop_compiled_patterns(&mut expr);
+        Ok(Self { expr, interval_ms: USUAL_INTERVAL_MS, is_lazy: false, pinned: Mutex::default() })
     }
 
     /// Sets the time between evaluations. Queries of one interval cost least if they are all evaluated at

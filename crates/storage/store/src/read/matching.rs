@@ -5,9 +5,11 @@ use crate::StoreError;
 use crate::names::NameRef;
 use foldhash::HashSet;
 
-use regex::{Regex, RegexBuilder};
+use regex::Regex;
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 use strobe_formats::go_regex;
+use strobe_formats::regex_budget::compile_shared;
 use strobe_wire::schema::Labels;
 
 /// One condition on a label.
@@ -46,8 +48,8 @@ pub struct CompiledMatcher {
 enum LabelPredicate {
     Equal(String),
     NotEqual(String),
-    Regex(Regex),
-    NotRegex(Regex),
+    Regex(Arc<Regex>),
+    NotRegex(Arc<Regex>),
     AnyOf(HashSet<String>),
     NoneOf(HashSet<String>),
 }
@@ -59,7 +61,7 @@ impl CompiledMatcher {
     /// Its pattern is invalid or too large.
     pub fn new(matcher: &LabelMatcher) -> Result<Self, StoreError> {
         let regex = || {
-            compile_pattern(&matcher.value).map_err(|why| StoreError::Pattern {
+            shared_pattern(&matcher.value).map_err(|why| StoreError::Pattern {
                 name: matcher.name.clone(),
                 value: matcher.value.clone(),
                 why,
@@ -125,10 +127,13 @@ impl CompiledMatcher {
 /// # Errors
 /// The pattern is invalid or too large.
 pub fn compile_pattern(pattern: &str) -> Result<Regex, String> {
+    shared_pattern(pattern).map(Arc::unwrap_or_clone)
+}
+
+fn shared_pattern(pattern: &str) -> Result<Arc<Regex>, String> {
     // The group keeps an alternation inside the anchors, and its `s` lets `.` match a newline.
     let translated = go_regex::translate(pattern)?;
-    let whole =
-        RegexBuilder::new(&format!("^(?s:{translated})$")).size_limit(PATTERN_BYTES_MAX).build();
+    let whole = compile_shared(&format!("^(?s:{translated})$"), PATTERN_BYTES_MAX);
     whole.map_err(|error| error.to_string())
 }
 

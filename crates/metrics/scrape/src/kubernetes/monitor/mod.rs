@@ -101,6 +101,9 @@ impl Monitor<'_> {
                 metric_relabeling.extend(relabeling::export_other_namespace(self.namespace));
             }
             metric_relabeling.push(own_namespace);
+            metric_relabeling.push(
+                json!({"action": "drop", "source_labels": ["__name__"], "regex": RESERVED_METRICS}),
+            );
         }
 
         let prefix = if self.kind == MonitorKind::Pod { "podMonitor" } else { "serviceMonitor" };
@@ -202,6 +205,10 @@ fn names<'a>(fields: &[[&'a str; 2]]) -> Vec<&'a str> {
 
 /// A confined job or group of rules runs at most this often.
 pub const CONFINED_INTERVAL_MS_MIN: i64 = 5_000;
+/// What only brokers write, and the agent's measurements of workloads, which rules add up over namespaces.
+const RESERVED_METRICS: &str = "strobe_(check_.*|finding|heartbeat_timestamp_seconds|kubernetes_object_refused|\
+    log_(new_pattern|output_lag_seconds|pattern_info|pattern_lines_total|stream_lines_total)|target_info|\
+    (culprit|kernel|workload)_.*)";
 const ENDPOINTS_MAX: usize = 64;
 const SPEC_FIELDS: &[[&str; 2]] = &[
     ["sampleLimit", "sample_limit"],

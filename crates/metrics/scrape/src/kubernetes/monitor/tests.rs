@@ -66,6 +66,27 @@ fn a_service_monitor_selects_and_names_its_targets() {
 }
 
 #[test]
+fn only_a_selected_service_tells_of_its_other_port() {
+    let spec =
+        json!({"selector": {"matchLabels": {"app": "web"}}, "endpoints": [{"port": "http"}]});
+    let job = read(&translate(MonitorKind::Service, false, &spec).unwrap());
+    let other_port = |app: &str, port: &str| {
+        let found = [
+            ("namespace", "shop"),
+            ("service_label_app", app),
+            ("service_labelpresent_app", "true"),
+            ("endpoint_port_name", port),
+        ];
+        let labels = found.map(|(name, value)| (format!("__meta_kubernetes_{name}"), value));
+        let labels = job.discovered_labels("10.0.0.1:80", &LabelSet::from_iter(labels));
+        crate::relabel::unwanted_port(&job.relabeling, labels)
+    };
+    assert_eq!(other_port("web", "metrics").as_deref(), Some("metrics"));
+    assert_eq!(other_port("web", "http"), None);
+    assert_eq!(other_port("database", "metrics"), None);
+}
+
+#[test]
 fn a_pod_monitor_is_its_own_job() {
     let spec = json!({"selector": {}, "podMetricsEndpoints": [{"targetPort": 80}]});
     let job = read(&translate(MonitorKind::Pod, false, &spec).unwrap());

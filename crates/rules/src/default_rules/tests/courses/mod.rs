@@ -3,6 +3,7 @@
 //! `states.yml` has a healthy and a faulty state for each rule. `released.yml` has the rules of version 0.1.2.
 
 mod look_alikes;
+mod other_teams;
 mod player;
 mod states;
 

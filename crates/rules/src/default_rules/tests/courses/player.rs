@@ -14,7 +14,7 @@ use crate::unit_test::logs::InputLogStore;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use strobe_promql::{
     Deadline, NAME, QueryEngine, QueryLimits, ReadOptions, Sample, SeriesLabels, SeriesOverlay,
-    StandingQuery,
+    SeriesOwners, StandingQuery,
 };
 use strobe_store::Store;
 use strobe_wire::logs::{LogEntry, LogLabel};
@@ -42,17 +42,30 @@ struct CourseSource {
     logs: Option<InputLogStore>,
     outages: Vec<DataOutage>,
     outage_end_ms: i64,
+    owners: SeriesOwners,
 }
 
 impl CoursePlayer {
     /// Begins after three `healthy` hours. The group must have one rule.
     pub(super) fn new(group: &RuleGroup, healthy: &PartState) -> Self {
+        Self::with_owners(group, healthy, SeriesOwners::default())
+    }
+
+    /// Like [`Self::new`], with limited writers. Their own alerts are not heard.
+    pub(super) fn with_owners(
+        group: &RuleGroup,
+        healthy: &PartState,
+        owners: SeriesOwners,
+    ) -> Self {
         let overlay = SeriesOverlay::hiding_store();
         let mut options = ReadOptions::default();
         options.overlay = Some(overlay.clone());
         let source = CourseSource {
             overlay,
-            engine: QueryEngine::new(Store::empty()).with_options(options),
+            engine: QueryEngine::new(Store::empty())
+                .with_options(options)
+                .with_owners(owners.clone()),
+            owners,
             parsed: HashMap::new(),
             recorded: BTreeMap::new(),
             logs: group.rules[0].is_logql().then(|| InputLogStore::new(&[], START_MS).unwrap()),
@@ -143,7 +156,7 @@ impl CoursePlayer {
     }
 
     fn note(&mut self, changes: Vec<ReportedAlert>) {
-        for alert in changes {
+        for alert in changes.into_iter().filter(|alert| alert.labels.value("team") != "shop") {
             if alert.ends_ms.is_some() {
                 self.firing.remove(&alert.labels);
                 self.heard.push('-');
@@ -225,6 +238,10 @@ impl RuleDataSource for CourseSource {
 
     fn outages(&mut self) -> &[DataOutage] {
         &self.outages
+    }
+
+    fn series_owners(&mut self) -> SeriesOwners {
+        self.owners.clone()
     }
 }
 
