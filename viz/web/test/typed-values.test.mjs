@@ -31,6 +31,18 @@ test("a doubled sign or a missing comma does not become part of a value", () => 
   }
 });
 
+test("a link without a scheme must begin with a host", () => {
+  for (const typed of ["https//x.example", "a@example.com"]) assert.equal(parseLink(typed), null, typed);
+  for (const typed of ["x.example/@a", "x.example//a", "https://a@x.example"]) assert.ok(parseLink(typed), typed);
+});
+
+test("words are no link, although Chromium's URL parser accepts spaces in a host", (t) => {
+  t.mock.method(globalThis, "URL", function chromiumUrl() {
+    return { protocol: "https:", hostname: "see%20the%20wiki" };
+  });
+  assert.equal(parseLink("see the wiki"), null);
+});
+
 test("printed labels are read back unchanged", () => {
   const labels = { a: "", b: "'x'", c: "x, y=z", d: "~x", e: 'say "x"' };
   assert.deepEqual(parseLabels(printLabels(labels)), labels);
