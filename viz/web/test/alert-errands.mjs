@@ -166,6 +166,37 @@ test("an edited channel keeps its secret, and an unknown host in its filter is w
     { axe: true },
   ));
 
+test("a phone shows why alerts are not sent, and each button of a channel on one line", async (t) => {
+  // The count is 0 beside an alertmanager.yml with channels, which the shared broker has.
+  const plain = await startStrobe({ args: ["--no-agent"] });
+  t.after(plain.stop);
+  await plain.fire([{ labels: { alertname: "Unrouted", instance: "db-1" } }]);
+  const [path] = /#\/local-sign-in\S+/.exec(await plain.command("user", "link", "--browser"));
+
+  const addChannel = async (page) => {
+    await page.locator("#notifications-off").click();
+    await press(page, "Add channel");
+    await field(page, "Kind").selectOption("webhook");
+    await fill(page, { Name: "db", "Webhook URL": receiverUrl, "Only these hosts or labels (optional)": "host=db-1" });
+    await press(page.getByRole("dialog"), "Add");
+    await page.getByRole("dialog", { name: "Saved with a warning" }).getByText("Use instance=db-1").waitFor();
+    await confirm(page, "Close");
+    await page.getByText(/firing alerts? match(es)? no channel's filter/).waitFor();
+
+    const lineCounts = await page.locator(".entry > .actions .action").evaluateAll((buttons) =>
+      buttons.map((button) => {
+        const range = document.createRange();
+        range.selectNodeContents(button);
+        return range.getClientRects().length;
+      }),
+    );
+    assert.deepEqual(lineCounts, [1, 1, 1, 1]);
+    await assertFitsWidth(page);
+    await screens(page, "not-sent");
+  };
+  await visitPage(kit.browser, path, addChannel, { at: plain.url, viewport: { width: 390, height: 800 } });
+});
+
 test("the broker accepts every setting of every kind that the form offers", async () => {
   const { CHANNEL_KINDS, initialValue, newChannel } = await load("pages/alerts/channels/kinds");
   const example = (setting) => {

@@ -163,9 +163,58 @@ test("a percent sign is a unit in a threshold, and hundredths in a share", () =>
 test("a silence's bare words go to the broker, and a known host may have a comma", async () => {
   const { parseSelection } = await load("pages/alerts/silences/selection");
   assert.deepEqual(parseSelection('Disk > 80%\nrack 1, left, büro-pc\n"a=b"\n!db-1\nteam=shop', ["rack 1, left"]), {
-    filter: ["team=shop", 'instance!="db-1"'],
+    filter: ['instance!="db-1"', 'team="shop"'],
     word: ["Disk > 80%", "rack 1, left", "büro-pc", "a=b"],
   });
+});
+
+test("a silence reads a label filter as the other forms do", async () => {
+  const { parseSelection } = await load("pages/alerts/silences/selection");
+  const cases = [
+    ["team='shop'", ['team="shop"'], []],
+    ["db-1, team=shop", ['team="shop"'], ["db-1"]],
+    ["rack 1, left, team=shop", ['team="shop"'], ["rack 1, left"]],
+    ['{team="a,b", rack=~r\\d{1,3}}', ['team="a,b"', 'rack=~"r\\\\d{1,3}"'], []],
+  ];
+  for (const [typed, filter, word] of cases)
+    assert.deepEqual(parseSelection(typed, ["rack 1, left"]), { filter, word }, typed);
+
+  for (const typed of ["severity=critical team=shop", "severity==critical", 'team="shop', "=shop"])
+    assert.throws(() => parseSelection(typed, []), /not a label filter/, typed);
+});
+
+test("a silence keeps the matchers of an alert, whatever its labels are", async () => {
+  const { parseSelection } = await load("pages/alerts/silences/selection");
+  const filter = [...labels.matchersOf({ "app id": "'a'", path: 'C:\\new, "b"\n{c=d}', team: "" }), 'app-id!~"a|b"'];
+  assert.deepEqual(parseSelection(filter.join("\n"), []), { filter, word: [] });
+});
+
+test("a filter on the label host is warned of, unless it also has instance", async () => {
+  const { hostLabelWarnings } = await load("pages/alerts/matchers");
+  for (const typed of ["host=db-1", "team=a\n{hostname = 'db-1'}", "job=instances, host=db-1"])
+    assert.match(hostLabelWarnings(typed).join(), /Use instance=db-1\.$/, typed);
+  for (const typed of ["", "host", "vhost=a", 'note="a, host=b"', 'host="a"\ninstance="b"'])
+    assert.deepEqual(hostLabelWarnings(typed), [], typed);
+});
+
+test("a channel's filter refuses a severity as a bare word", async () => {
+  const { newChannel } = await load("pages/alerts/channels/kinds");
+  const filterOf = (labels) => newChannel({ name: "a", kind: "webhook", severities: "", labels }, {}).filter;
+  assert.throws(() => filterOf("critical"), /use severity=critical\./);
+  assert.throws(() => filterOf("db-1, Warning"), /use severity=warning\./);
+  assert.throws(() => filterOf("!info"), /use severity!=info\./);
+
+  assert.deepEqual(filterOf("critical-1"), ['instance="critical-1"']);
+  for (const typed of ['"critical"', "instance=critical"]) assert.deepEqual(filterOf(typed), ['instance="critical"']);
+});
+
+test("the list of channels says how many alerts match no filter", async () => {
+  const { sendingWarnings } = await load("pages/alerts/channels/text");
+  const warningsOf = (unrouted_alerts, channels = [{}]) => sendingWarnings({ channels, unrouted_alerts });
+  assert.match(warningsOf(1).join(), /^1 firing alert matches no channel's filter/);
+  assert.match(warningsOf(4).join(), /^4 firing alerts match no channel's filter.* add a channel/);
+  assert.deepEqual(warningsOf(0), []);
+  assert.deepEqual(warningsOf(4, []), []);
 });
 
 test("an edit of a channel keeps what the form does not show", async () => {

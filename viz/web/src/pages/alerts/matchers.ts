@@ -23,7 +23,23 @@ const HOST_ALIASES = ["host", "hostname"];
  * label too. That is only for series that are known to have no label of that name.
  */
 export function parseMatchers(typed: string, { hasHostAlias = false } = {}): Matcher[] {
-  return splitTerms(typed.trim().replace(/^\{(.*)\}$/, "$1")).map((term) => parseTerm(term, hasHostAlias));
+  return splitTerms(withoutBraces(typed)).map((term) => parseTerm(term, hasHostAlias));
+}
+
+/** A filter may be in braces, as in PromQL. */
+export function withoutBraces(typed: string): string {
+  return typed.trim().replace(/^\{(.*)\}$/, "$1");
+}
+
+/** Some senders do have a label `host`, so a filter on alerts cannot be corrected without asking. */
+export function hostLabelWarnings(typed: string): string[] {
+  const terms = typed.split("\n").flatMap((line) => splitTerms(withoutBraces(line)));
+  const matchers = terms.flatMap((term) => parseMatcher(term) ?? []);
+  const alias = matchers.find(isHostAlias);
+  if (!alias || matchers.some(({ name }) => name === HOST_LABEL)) return [];
+
+  const corrected = typedMatcher({ ...alias, name: HOST_LABEL });
+  return [`Most alerts have their host in the label “${HOST_LABEL}”, not “${alias.name}”. Use ${corrected}.`];
 }
 
 /** A label has one value, so `site=a, site=b` can only mean either of them. */

@@ -12,6 +12,7 @@ import { Hint, Notice, Tag } from "../../ui/status";
 import { sentence } from "../../ui/text";
 import { confirmChange } from "../../ui/toast";
 import { linkTarget } from "./labels";
+import { hostLabelWarnings } from "./matchers";
 
 export const FILTER_LABEL = "Filter by text or label=value";
 
@@ -87,10 +88,13 @@ export function userLink(address: string | undefined, label: string): ComponentC
   );
 }
 
-/** Some senders do have a label `host`, so a filter on alerts cannot be corrected without asking. */
+/** Shows the warning while the filter is typed. Forms repeat it after saving, since Enter may come at once. */
 export function HostLabelWarning({ filter }: { filter: string }) {
-  if (!/(^|[\s,{])host(name)?\s*[=!]/.test(filter) || filter.includes("instance")) return null;
+  const [warning] = hostLabelWarnings(filter);
+  if (!warning) return null;
   return (
-    <Notice tone="warn">Most alerts have their host in the label “instance”. Use that, or only the host's name.</Notice>
+    <Notice tone="warn" role="status">
+      {warning}
+    </Notice>
   );
 }

@@ -16,6 +16,7 @@ import { NeedsLink } from "../../../ui/needs-link";
 import { Hint, Notice } from "../../../ui/status";
 import { errorSentence, sentence } from "../../../ui/text";
 import { confirmChange } from "../../../ui/toast";
+import { hostLabelWarnings } from "../matchers";
 import { confirmWithWarnings } from "../parts";
 import { canEditChannels, isReadOnlyBySetting } from "../rights";
 import { FilterFields, SettingField } from "./fields";
@@ -77,7 +78,8 @@ function AddChannelDialog(): VNode {
   const submit = async () => {
     const channel = newChannel(draft, typed);
     const { warnings } = await postJson("/api/strobe/v1/channels/add", channel);
-    confirmWithWarnings(`Added the channel ${channel.name}. Send a test to check it.`, warnings);
+    const outcome = `Added the channel ${channel.name}. Send a test to check it.`;
+    confirmWithWarnings(outcome, [...warnings, ...hostLabelWarnings(draft.labels)]);
   };
   return (
     <FormDialog title="Add a channel" verb="Add" onSubmit={submit}>

@@ -9,6 +9,7 @@ import { useFields } from "../../../ui/field";
 import { NeedsLink } from "../../../ui/needs-link";
 import { errorSentence } from "../../../ui/text";
 import { toast } from "../../../ui/toast";
+import { hostLabelWarnings } from "../matchers";
 import { confirmWithWarnings } from "../parts";
 import { canEditChannels } from "../rights";
 import { type AddedChannel, draftOfChannel, editedChannel } from "./edit";
@@ -50,7 +51,8 @@ function EditChannelDialog({ stored }: { stored: AddedChannel }): VNode {
   const submit = async () => {
     const channel = editedChannel(stored, { draft, typed, removed });
     const { warnings } = await postJson("/api/strobe/v1/channels/add", { ...channel, replace: true });
-    confirmWithWarnings(`Saved the channel ${stored.name}. Send a test to check it.`, warnings);
+    const outcome = `Saved the channel ${stored.name}. Send a test to check it.`;
+    confirmWithWarnings(outcome, [...warnings, ...hostLabelWarnings(draft.labels)]);
   };
   return (
     <FormDialog title={`Edit ${stored.name}`} verb="Save" onSubmit={submit}>

@@ -1,6 +1,6 @@
 // The kinds of channel that the form offers, and the request that a filled form stands for.
 
-import { commaList, mergeAlternatives, parseMatchers, quotedMatcher } from "../matchers";
+import { commaList, mergeAlternatives, parseMatchers, quotedMatcher, splitTerms, withoutBraces } from "../matchers";
 
 export interface ChannelSetting {
   /** Its name in the API. */
@@ -140,6 +140,7 @@ export function newChannel(
     return value ? [[setting.key, value]] : [];
   });
 
+  refuseBareSeverity(labels);
   const ofSeverities = commaList(severities).map((value) => ({ name: "severity", operator: "=", value }));
   const filter = mergeAlternatives([...ofSeverities, ...parseMatchers(labels)]).map(quotedMatcher);
   return { name: name.trim(), kind, settings: Object.fromEntries(settings), filter };
@@ -149,4 +150,15 @@ export function newChannel(
 export function addChannelCommand({ name, kind, settings, filter }: NewChannel): string[] {
   const pairs = Object.entries(settings).map(([key, value]) => `${key}=${value.replace(/^@/, "@@")}`);
   return ["alerts", "add-channel", name || "NAME", kind, ...pairs, ...filter.flatMap((matcher) => ["--only", matcher])];
+}
+
+/** A bare word is a host, so the channel would get nothing. A host that has such a name needs quotes or `instance=`. */
+function refuseBareSeverity(labels: string): void {
+  for (const term of splitTerms(withoutBraces(labels))) {
+    const severity = term.replace(/^!\s*/, "").toLowerCase();
+    if (!Object.hasOwn(SEVERITIES, severity)) continue;
+
+    const operator = term.startsWith("!") ? "!=" : "=";
+    throw new Error(`“${term}” would be read as a host. For the severity, use severity${operator}${severity}.`);
+  }
 }

@@ -17,7 +17,7 @@ import { joinFacts, shortTime } from "../../../ui/text";
 import { Warnings } from "../parts";
 import { ChannelRow } from "./channel-row";
 import { AddChannelButton, ExportChannelsButton, managesChannels } from "./dialogs";
-import { channelName, notificationContent, STATUSES } from "./text";
+import { channelName, notificationContent, STATUSES, sendingWarnings } from "./text";
 
 const LOG_ENTRIES_PER_PAGE = 30;
 
@@ -65,13 +65,14 @@ export function ChannelsSection() {
 }
 
 async function load(logPage: Params<"GET", "/api/strobe/v1/channels/log">, signal: AbortSignal) {
-  const [{ channels, why_not_sending }, { rotas }, log] = await Promise.all([
+  const [list, { rotas }, log] = await Promise.all([
     get("/api/strobe/v1/channels", {}, signal),
     get("/api/strobe/v1/oncall", {}, signal),
     get("/api/strobe/v1/channels/log", logPage, signal),
   ]);
+  const { channels } = list;
   channels.sort((a, b) => Number(b.is_failing) - Number(a.is_failing));
-  return { channels, warnings: why_not_sending ? [why_not_sending] : [], rotas, log };
+  return { channels, warnings: sendingWarnings(list), rotas, log };
 }
 
 function ChannelActions({ hasAdded }: { hasAdded: boolean }) {

@@ -1,6 +1,7 @@
 // How channels and deliveries are named.
 
-import type { ChannelTestResult, ListedChannel } from "../../../api/generated";
+import type { ChannelList, ChannelTestResult, ListedChannel } from "../../../api/generated";
+import { counted } from "../../../ui/format";
 import type { Tone } from "../../../ui/tone";
 import { describeMatcher, parseMatchers } from "../matchers";
 
@@ -34,4 +35,15 @@ export function describeRouting({ is_added, filter }: ListedChannel): string {
     // The API accepts more label names than the form does.
     return `Gets alerts with ${filter.join(", ")}.`;
   }
+}
+
+/** Why alerts are not sent. Without a channel, the setup guide says so instead of a count. */
+export function sendingWarnings({ channels, why_not_sending, unrouted_alerts }: ChannelList): string[] {
+  const warnings = why_not_sending ? [why_not_sending] : [];
+  if (channels.length === 0 || unrouted_alerts === 0) return warnings;
+
+  const verb =
+    unrouted_alerts === 1 ? "matches no channel's filter, so it is" : "match no channel's filter, so they are";
+  const advice = "Edit a channel's filter, or add a channel without one.";
+  return [...warnings, `${counted(unrouted_alerts, "firing alert")} ${verb} not sent. ${advice}`];
 }

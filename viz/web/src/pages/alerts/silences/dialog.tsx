@@ -14,6 +14,7 @@ import { sentence, shortTime } from "../../../ui/text";
 import { useDebounced } from "../../../ui/use-debounced";
 import { AuthorField, authorName, rememberAuthor } from "../author";
 import { DURATIONS } from "../durations";
+import { hostLabelWarnings } from "../matchers";
 import { AlertSample, confirmWithWarnings, HostLabelWarning } from "../parts";
 import { useHostNames } from "../pickers";
 import { currentZoneName } from "../zone-field";
@@ -70,7 +71,8 @@ export function SilenceDialog({ draft }: { draft: Partial<ListedSilence> }) {
       ? `Saved. ${describeSchedule(values)}.`
       : `Silenced${from} until ${shortTime(saved.ends_ms)}.`;
     const note = saved.covers_exporters ? " It also covers local exporters." : "";
-    confirmWithWarnings(result + note, saved.warning ? [saved.warning] : []);
+    const warnings = saved.warning ? [saved.warning] : [];
+    confirmWithWarnings(result + note, [...warnings, ...hostLabelWarnings(matchers)]);
   };
 
   const { only } = account();
@@ -84,7 +86,7 @@ export function SilenceDialog({ draft }: { draft: Partial<ListedSilence> }) {
       {isWeekly && <ScheduleFields schedule={values} bind={bind} />}
       <TextArea
         label="Matchers"
-        help="One per line: a host, an alert's name, or a label with =, !=, =~ or !~. Fewer matchers silence more alerts."
+        help="One per line, or comma-separated: a host, an alert's name, or a label with =, !=, =~ or !~. Fewer matchers silence more alerts."
         placeholder={isWeekly ? "all alerts" : "web-1"}
         rows={Math.min(8, Math.max(2, offered.length))}
         code
