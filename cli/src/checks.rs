@@ -69,7 +69,7 @@ struct CheckOptions {
     #[arg(long, value_name = "SHA256")]
     pin: Option<String>,
     /// A label for routing and label rights, such as team=shop; may be repeated.
-    #[arg(long, value_name = "NAME=VALUE")]
+    #[arg(long, value_name = "NAME=VALUE", value_parser = crate::typed_values::parse_labels)]
     label: Vec<String>,
     /// Check a job that should run this often, such as 1d; prints the URL that it reports to.
     #[arg(long, conflicts_with = "cron")]

@@ -1,6 +1,7 @@
 //! What the commands for alerting and access share: requests to the broker, and the cells of their tables.
 
 use crate::ask::{BrokerTarget, call, call_with_body, percent_encode, post_form};
+use crate::typed_values::parse_filter;
 use serde_json::Value;
 use std::fmt::Display;
 
@@ -34,9 +35,13 @@ impl BrokerRequest {
 
     /// Adds matchers. A word without an operator is the name of an alert.
     pub(crate) fn with_matchers(self, words: &[String]) -> Self {
-        let matchers = words.iter().map(|word| match has_operator(word) {
-            true => word.clone(),
-            false => format!("alertname={}", Value::from(word.as_str())),
+        let matchers = words.iter().flat_map(|word| match parse_filter(word) {
+            _ if !has_operator(word) => vec![format!("alertname={}", Value::from(word.as_str()))],
+            Ok(matchers) if !matchers.is_empty() => {
+                matchers.iter().map(ToString::to_string).collect()
+            }
+            // The broker knows more forms, and has the error for the others.
+            _ => vec![word.clone()],
         });
         self.with("filter", matchers)
     }
@@ -85,7 +90,7 @@ pub(crate) fn warn_of_host_label(matchers: &[String]) {
 }
 
 pub(crate) fn has_operator(word: &str) -> bool {
-    word.contains('=') || word.contains("!~")
+    word.contains('=') || word.contains("!~") || word.starts_with('!')
 }
 
 /// Returns the name given by `--by`, or else that of the person at the terminal.

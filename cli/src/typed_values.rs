@@ -12,24 +12,48 @@ pub(crate) fn parse_threshold(text: &str) -> Result<f64, &'static str> {
     number.filter(|number: &f64| number.is_finite()).ok_or("expected a number, such as 80")
 }
 
-/// Reads one name of a comma-separated list.
-#[expect(clippy::unnecessary_wraps, reason = "clap's parsers return a result")]
-pub(crate) fn parse_listed_name(text: &str) -> Result<String, &'static str> {
-    Ok(text.trim().to_owned())
+/// Returns the names in comma-separated lists. One with a comma needs quotes.
+pub(crate) fn listed_names(lists: &[String]) -> Vec<String> {
+    let names = lists.iter().flat_map(|list| terms(list));
+    names.map(|name| serde_json::from_str(name).unwrap_or_else(|_| name.to_owned())).collect()
+}
+
+/// Reads labels such as `team=shop, env='prod'`, and returns them without single quotes.
+pub(crate) fn parse_labels(text: &str) -> Result<String, String> {
+    let label = |term: &str| {
+        check_single_term(term)?;
+        let quoted = term.strip_suffix('\'').and_then(|rest| rest.split_once("='"));
+        Ok(quoted.map_or_else(|| term.to_owned(), |(name, value)| format!("{name}={value}")))
+    };
+    terms(text).map(label).collect::<Result<Vec<_>, String>>().map(|all| all.join(","))
 }
 
 /// Reads a label filter such as `web-1, site!=lab, rack=~r4.*`. A bare word is a host.
 pub(crate) fn parse_filter(text: &str) -> Result<Vec<LabelMatcher>, String> {
     let text = text.trim();
     let text = text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')).unwrap_or(text);
-    let terms = TERM.find_iter(text).map(|term| term.as_str().trim());
-    terms.filter(|term| !term.is_empty()).map(parse_term).collect()
+    terms(text).map(parse_term).collect()
+}
+
+fn terms(text: &str) -> impl Iterator<Item = &str> {
+    TERM.find_iter(text).map(|term| term.as_str().trim()).filter(|term| !term.is_empty())
+}
+
+/// Refuses what would become one value that never occurs.
+fn check_single_term(term: &str) -> Result<(), String> {
+    match MISTYPED.captures(term) {
+        Some(parts) if parts.get(1).is_some() => Err(format!("{term:?}: write = once")),
+        Some(_) => Err(format!("{term:?}: separate labels by commas, or put the value in quotes")),
+        None => Ok(()),
+    }
 }
 
 fn parse_term(term: &str) -> Result<LabelMatcher, String> {
     if let Some(parts) = BARE_HOST.captures(term) {
         return LabelMatcher::parse(&format!("instance{}={}", &parts[1], &parts[2]));
     }
+
+    check_single_term(term)?;
 
     // Quotes that the shell has left in place are not meant as a part of the value.
     let matcher = LabelMatcher::parse(term)?;
@@ -70,6 +94,11 @@ pub(crate) fn parse_alternatives(filters: &[String]) -> Result<Vec<String>, Stri
 static TERM: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r#"(?:"(?:\\.|[^"\\])*"|\{\d+,\d*\}|[^,])+"#).expect("the pattern is a constant")
 });
+/// `a==b`, or `a=b c=d`.
+static MISTYPED: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r#"^[^=~"]*(?:(==)|=\s*[^~"'\s]\S*(?:\s+\S+)*?\s+[\w.]+\s*!?=)"#)
+        .expect("the pattern is a constant")
+});
 /// A host whose name looks like a matcher needs quotes.
 static BARE_HOST: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r#"^(!?)\s*("(?:\\.|[^"\\])+"|[^!"'=~<>{}][^"=~<>{}]*)$"#)
@@ -97,6 +126,14 @@ mod tests {
                 |all: Vec<LabelMatcher>| Vec::from_iter(all.iter().map(ToString::to_string));
             assert_eq!(json!(parse_filter(&text).ok().map(texts)), wanted, "{text}");
         }
+    }
+
+    #[test]
+    fn lists_of_names_and_labels_are_read_as_they_are_meant() {
+        let lists = ["db-1,", r#""rack 1, left", büro-pc"#].map(String::from);
+        assert_eq!(listed_names(&lists), ["db-1", "rack 1, left", "büro-pc"]);
+        assert_eq!(parse_labels("team='shop', env=a b").unwrap(), "team=shop,env=a b");
+        assert!(parse_labels("team=shop env=prod").is_err());
     }
 
     #[test]

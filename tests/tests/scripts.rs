@@ -194,6 +194,11 @@ mod metrics {
     use super::run;
 
     #[test]
+    fn discovery() {
+        run("tests/e2e/discovery/run");
+    }
+
+    #[test]
     fn prometheus3() {
         run("npm --prefix tests/e2e/prometheus3 test");
     }

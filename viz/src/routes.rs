@@ -68,6 +68,11 @@ impl Router {
             path if is_elasticsearch_path(path) => {
                 self.forward(request, context).header("X-Elastic-Product", "Elasticsearch")
             }
+            path if path.starts_with("/metrics/job/")
+                || path.starts_with("/metrics/job@base64/") =>
+            {
+                text(404, NO_PUSHGATEWAY)
+            }
             path if is_about_logs || is_sample_push(path) => self.forward(request, context),
             path if matches!(&*request.method, "PUT" | "DELETE") && !path.starts_with("/api/") => {
                 text(405, "PUT and DELETE are supported only under /api/.\n")
@@ -317,6 +322,8 @@ fn accepts_gzip(accepted: &str) -> bool {
 pub(crate) const JOB_REPORT_PATH: &str = "/api/strobe/v1/ping/";
 const NO_POST: &str = "This path takes no POST. Send remote-write to /api/v1/write, Loki's push to /loki/api/v1/push, \
     OTLP to /v1/metrics and /v1/logs, and Influx lines to /write.\n";
+const NO_PUSHGATEWAY: &str = "Strobe is not a Pushgateway. Keep yours, and scrape it with honor_labels: true. \
+    To be told when a cron job fails or is late, add a job check instead.\n";
 /// The headers that the broker may add to a response.
 const BROKER_HEADERS: [&str; 5] =
     ["Set-Cookie", "Location", "Retry-After", "WWW-Authenticate", "Content-Disposition"];

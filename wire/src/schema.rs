@@ -10,7 +10,9 @@ mod hasher;
 pub use hasher::SchemaHasher;
 
 use crate::ids::SchemaId;
-use crate::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, LABELS_MAX, SECTION_COLUMNS_MAX};
+use crate::limits::{
+    LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, LABELS_MAX, SECTION_COLUMNS_MAX, SERIES_LABELS_MAX,
+};
 use rkyv::{Archive, Deserialize, Serialize};
 
 #[doc(hidden)]
@@ -158,7 +160,7 @@ impl Schema {
         }
 
         for (index, column) in self.columns.iter().enumerate() {
-            column.check().map_err(|why| SchemaError::Column { index, why })?;
+            column.check_stored().map_err(|why| SchemaError::Column { index, why })?;
         }
         Ok(())
     }
@@ -170,13 +172,21 @@ impl Column {
     /// # Errors
     /// What is wrong with it.
     pub fn check(&self) -> Result<(), &'static str> {
+        if LABELS_MAX < self.labels.0.len() {
+            return Err("it has more than 64 labels");
+        }
+        self.check_stored()
+    }
+
+    /// Allows as many labels as a broker stores, which is more than an agent may send.
+    fn check_stored(&self) -> Result<(), &'static str> {
         let is_name = |name: &str| !name.is_empty() && name.len() <= LABEL_NAME_BYTES_MAX;
         if !is_name(&self.name) {
             return Err("its name is empty or longer than 256 bytes");
         }
 
-        if LABELS_MAX < self.labels.0.len() {
-            return Err("it has more than 64 labels");
+        if SERIES_LABELS_MAX < self.labels.0.len() {
+            return Err("it has more than 256 labels");
         }
         if !self.labels.0.iter().all(|(name, _)| is_name(name)) {
             return Err("a label name is empty or longer than 256 bytes");

@@ -2,7 +2,7 @@
 //!
 //! The list has the configured brokers, followed by the cluster members that a broker has reported. A
 //! broker that does not own this host's shard redirects to the owner. After a failure the next in the list
-//! is tried. A broker that went silent is named to the next one, so that it does not redirect straight
+//! is tried, and none twice before all have been. A broker that went silent is named to the next one, so that it does not redirect straight
 //! back.
 
 /// The known brokers and the position among them.
@@ -17,6 +17,8 @@ pub(super) struct BrokerRotation {
     redirect: Option<String>,
     redirects: u32,
     silent: Option<String>,
+    /// Those that have failed since the last session, or since all had.
+    tried: Vec<String>,
     changed_list: Option<Vec<String>>,
 }
 
@@ -31,6 +33,7 @@ impl BrokerRotation {
             redirect: None,
             redirects: 0,
             silent: None,
+            tried: Vec::new(),
             changed_list: None,
         }
     }
@@ -61,11 +64,25 @@ impl BrokerRotation {
     /// Moves on after a failed connection. `silent` says whether the broker had stopped responding.
     pub(super) fn failed(&mut self, silent: bool) {
         let left = self.target().to_owned();
-        // After a failed redirect, return to the broker that sent it, unless that is the one that failed.
-        if self.redirect.take().is_none() || self.target() == left {
+        let was_redirect = self.redirect.take().is_some();
+
+        // After a failed redirect, return to the broker that sent it, unless that knew of the silence already.
+        if was_redirect && self.silent() == left {
+            self.tried.push(self.target().to_owned());
+        }
+        self.tried.push(left.clone());
+        if self.list.iter().all(|broker| self.tried.contains(broker))
+            || self.tried.len() > BROKERS_MAX
+        {
+            self.tried.clear();
+            self.turn = self.turn.wrapping_add(usize::from(!was_redirect || self.target() == left));
+        }
+        while self.tried.iter().any(|broker| broker == self.target()) {
             self.turn = self.turn.wrapping_add(1);
         }
-        if silent {
+
+        // The next broker has to hear of the owner, or it would redirect there. A second silent one is no owner.
+        if silent && (was_redirect || self.silent.is_none()) {
             self.silent = Some(left);
         }
     }
@@ -73,6 +90,7 @@ impl BrokerRotation {
     /// Notes that a broker has accepted the session.
     pub(super) fn welcomed(&mut self) {
         (self.redirects, self.silent) = (0, None);
+        self.tried.clear();
     }
 
     /// Follows a redirect. Returns false after too many in a row, or for an overlong address.
@@ -124,6 +142,25 @@ mod tests {
     use super::*;
 
     #[test]
+    fn with_two_of_three_brokers_hidden_the_third_is_next_and_hears_of_the_owner() {
+        let all = ["a:1", "b:1", "c:1"];
+        for (first, owner, reachable) in (0..27).map(|n| (n % 3, all[n / 3 % 3], all[n / 9])) {
+            let mut brokers = BrokerRotation::new(all.map(String::from).into());
+            brokers.turn = first;
+            brokers.redirected(owner.to_owned());
+            brokers.welcomed();
+
+            let mut failures = 0;
+            while brokers.target() != reachable {
+                brokers.failed(true);
+                failures += 1;
+            }
+            assert!(failures <= 2, "{first} {owner} {reachable}");
+            assert_eq!(brokers.silent(), if owner == reachable { "" } else { owner });
+        }
+    }
+
+    #[test]
     fn a_silent_owner_is_left_for_the_others() {
         let mut brokers = BrokerRotation::new(vec!["a:1".to_owned()]);
         assert!(!brokers.has_choice());
@@ -135,7 +172,7 @@ mod tests {
         brokers.failed(true);
         assert_eq!((brokers.target(), brokers.silent()), ("a:1", "b:1"));
         brokers.failed(false);
-        assert_eq!((brokers.target(), brokers.silent()), ("b:1", "b:1"));
+        assert_eq!((brokers.target(), brokers.silent()), ("c:1", "b:1"));
         brokers.welcomed();
         assert_eq!(brokers.silent(), "");
         // Sent there, and told of all while there.

@@ -9,9 +9,11 @@
 
 use super::credentials::key_hash;
 use crate::http::account::{AccountGrant, AccountRecord, AccountRole, fold_name};
+use crate::system::clock::{elapsed_ms, monotonic};
 use serde::Serialize;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
+use std::time::Instant;
 use strobe_cluster::AgreedState;
 use strobe_cluster::kinds::{RecordWrite, accounts};
 use strobe_promql::LabelScope;
@@ -32,6 +34,15 @@ pub(crate) struct AccountDirectory {
     accounts: BTreeMap<Vec<u8>, Arc<AccountGrant>>,
     keys_by_hash: HashMap<String, Arc<AccountGrant>>,
     removed_ms: BTreeMap<Vec<u8>, i64>,
+    /// What a writer has sent outlives its key.
+    former_writers: Vec<FormerWriter>,
+}
+
+/// A scope that no writer has any more.
+#[derive(Clone)]
+struct FormerWriter {
+    scope: LabelScope,
+    ended_at: Instant,
 }
 
 /// Users and keys each have their own names.
@@ -63,6 +74,12 @@ impl StoredAccounts {
     }
 }
 
+impl FormerWriter {
+    fn is_recent(&self) -> bool {
+        elapsed_ms(self.ended_at) < FORMER_WRITER_MS
+    }
+}
+
 impl AccountDirectory {
     /// Makes the directory that follows this one.
     pub(crate) fn updated(&self, stored: StoredAccounts) -> Self {
@@ -77,6 +94,7 @@ impl AccountDirectory {
 
         let users = next.all(AccountKind::User);
         next.administrator_count = users.filter(|user| user.record.is_administrator()).count();
+        next.remember_writers_of(self);
         next
     }
 
@@ -104,9 +122,26 @@ impl AccountDirectory {
         self.limited_scopes_of(|_| true)
     }
 
-    /// Like [`Self::limited_scopes`], for the accounts that may send samples.
+    /// Like [`Self::limited_scopes`], for the accounts that may send samples, or lately could.
     pub(crate) fn limited_writer_scopes(&self) -> Vec<LabelScope> {
+        let former = self.former_writers.iter().filter(|it| it.is_recent());
+        self.present_writer_scopes().into_iter().chain(former.map(|it| it.scope.clone())).collect()
+    }
+
+    fn present_writer_scopes(&self) -> Vec<LabelScope> {
         self.limited_scopes_of(|role| role != AccountRole::Viewer)
+    }
+
+    fn remember_writers_of(&mut self, before: &Self) {
+        let ended_at = monotonic();
+        let scopes = before.present_writer_scopes().into_iter();
+        let all = scopes
+            .map(|scope| FormerWriter { scope, ended_at })
+            .chain(before.former_writers.clone());
+        let present = self.present_writer_scopes();
+        let present = BTreeSet::from_iter(present.iter().map(LabelScope::as_str));
+        let former = all.filter(|it| it.is_recent() && !present.contains(it.scope.as_str()));
+        self.former_writers = former.take(FORMER_WRITERS_MAX).collect();
     }
 
     fn limited_scopes_of(&self, is_wanted: impl Fn(AccountRole) -> bool) -> Vec<LabelScope> {
@@ -210,6 +245,9 @@ fn encode(value: &impl Serialize) -> Vec<u8> {
     serde_json::to_vec(value).expect("records hold only numbers and texts")
 }
 
+/// As far as the default rules look back.
+const FORMER_WRITER_MS: u64 = 24 * 3_600_000;
+const FORMER_WRITERS_MAX: usize = 1000;
 const USER: u8 = b'u';
 const KEY: u8 = b'k';
 const REMOVED: u8 = b'r';

@@ -67,6 +67,11 @@ impl AlertDocuments {
         Self { settings, ..Self::default() }
     }
 
+    /// Returns the `evaluation_interval` of `prometheus.yml`, which is the step of a subquery that names none.
+    pub(crate) fn subquery_step_ms(&self) -> Option<i64> {
+        self.prometheus.as_ref()?.evaluation_interval_ms
+    }
+
     /// Returns the configuration that follows this one.
     pub(crate) fn updated(&self, mut settings: AlertSettings, table: &DocumentTable) -> Self {
         let mut rule_files: Vec<_> = table.rule_files().into_iter().map(RuleDocument::of).collect();

@@ -9,6 +9,7 @@ use crate::alerting::documents::{DocumentStamp, DocumentTable, ReloadScope};
 use crate::alerting::files::{self, LocalFiles, RoutingFiles};
 use crate::cluster::run::PlaneHandle;
 use crate::http::error::{ServiceError, UNCONFIRMED};
+use crate::metrics::query_service::QueryService;
 use crate::settings::config::BrokerConfig;
 use crate::settings::desired::DesiredConfig;
 use crate::system::clock::wall_ms;
@@ -27,6 +28,7 @@ pub(crate) struct DocumentService {
     config: Arc<BrokerConfig>,
     plane: Arc<PlaneHandle>,
     peers: Arc<AlertPeerService>,
+    queries: Arc<QueryService>,
     current: Mutex<Arc<AlertDocuments>>,
     /// Held for a whole refresh, so that an older state never replaces a newer one.
     basis: Mutex<DocumentBasis>,
@@ -58,6 +60,7 @@ impl DocumentService {
         config: Arc<BrokerConfig>,
         plane: Arc<PlaneHandle>,
         peers: Arc<AlertPeerService>,
+        queries: Arc<QueryService>,
     ) -> Self {
         // A broker with wrong settings has not come this far.
         let settings = AlertSettings::of(&config.settings).unwrap_or_default();
@@ -70,6 +73,7 @@ impl DocumentService {
             config,
             plane,
             peers,
+            queries,
         }
     }
 
@@ -103,6 +107,7 @@ impl DocumentService {
         }
 
         basis.mark = mark;
+        self.queries.set_subquery_step(after.subquery_step_ms());
         *lock(&self.current) = Arc::clone(&after);
         Ok(after)
     }

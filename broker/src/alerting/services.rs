@@ -64,8 +64,12 @@ impl AlertingServices {
             own_answer: Mutex::default(),
             started_at: monotonic(),
         });
-        let documents =
-            Arc::new(DocumentService::new(config.clone(), plane.clone(), alert_peers.clone()));
+        let documents = Arc::new(DocumentService::new(
+            config.clone(),
+            plane.clone(),
+            alert_peers.clone(),
+            queries.clone(),
+        ));
         let delivery = Arc::new(DeliveryService {
             documents: documents.clone(),
             queries: queries.clone(),

@@ -110,7 +110,11 @@ impl AuditedCall<'_> {
     fn may_be_secret(&self, name: &str, value: &str) -> bool {
         let has_login = value.split_once(':').is_some_and(|(_, rest)| rest.contains('@'));
         let is_doubtful = if URL_PARAMS.contains(&name) {
-            value.contains(['@', '?', '#'])
+            // The secret of a job's URL is one long word.
+            let mut words = value.split(['/', ':', '.', ' ']);
+            value.contains(['@', '?', '#', '%'])
+                || words.any(|word| word.len() >= SECRET_BYTES_MIN)
+                || name == "check" && self.response.status == 400
         } else {
             has_login || value.contains("://")
         };
@@ -186,4 +190,5 @@ const AUDITED_PARAMS: &str = "host broker shard address base number reason canar
     for lifetime_ms query start end request_id";
 /// The parameters into which people paste URLs.
 const URL_PARAMS: [&str; 3] = ["host", "address", "check"];
+const SECRET_BYTES_MIN: usize = 20;
 const STRANGER_TEXT_MAX: usize = 160;

@@ -287,7 +287,7 @@ fn errors_have_prometheus_statuses() {
         "query=sum(start_timestamp(up))",
         (422, "execution", "the function start_timestamp() is not supported"),
     );
-    check(query, "query=up&lookback_delta=1m", (422, "execution", "not supported"));
+    check(query, "query=up&lookback_delta=soon", (400, "bad_data", "lookback_delta"));
     check(range, "query=up&start=2&end=1&step=1", (400, "bad_data", "before start"));
     check(range, "query=up&start=1&end=2&step=0", (400, "bad_data", "zero or negative"));
     check(range, "query=up&start=1&end=20000&step=1", (400, "bad_data", "11000 points"));

@@ -46,6 +46,20 @@ impl FeatureGate {
 
     /// Fails with 503, and names the member in the way, unless every member supports `feature`.
     pub(crate) fn check(&self, feature: ClusterFeature) -> Result<(), ServiceError> {
+        match self.ask(feature)? {
+            ProposalGate::Open => Ok(()),
+            gate => Err(ServiceError::unavailable(
+                gate.obstacle(feature.name()).as_deref().unwrap_or(JOINING),
+            )),
+        }
+    }
+
+    /// Returns whether a member is known to lack `feature`. Without the agreed state, none is.
+    pub(crate) fn has_older_member(&self, feature: ClusterFeature) -> bool {
+        matches!(self.ask(feature), Ok(ProposalGate::Older(_)))
+    }
+
+    fn ask(&self, feature: ClusterFeature) -> Result<ProposalGate, ServiceError> {
         let me = if self.plane.is_clustered() { self.plane.report()?.me } else { 0 };
         let view = match me {
             0 => FeatureView { feature: feature.name(), ..FeatureView::default() },
@@ -53,15 +67,11 @@ impl FeatureGate {
         };
 
         // A member may have come up since the last probe or, before the first use, been downgraded.
-        if self.gate(&view) != ProposalGate::Open || !view.is_in_use && self.has_questions(&view) {
+        let is_unproven = !view.is_in_use || feature.name() == kinds::WIDE_SERIES.name();
+        if self.gate(&view) != ProposalGate::Open || is_unproven && self.has_questions(&view) {
             self.probe();
         }
-        match self.gate(&view) {
-            ProposalGate::Open => Ok(()),
-            gate => Err(ServiceError::unavailable(
-                gate.obstacle(view.feature).as_deref().unwrap_or(JOINING),
-            )),
-        }
+        Ok(self.gate(&view))
     }
 
     /// Decides from the last reports, without asking anybody.

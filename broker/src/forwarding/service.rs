@@ -25,7 +25,7 @@ pub(crate) struct ForwardingService {
     pub(super) supervisor: Mutex<Option<JoinHandle<()>>>,
     /// It has the outputs' cursors and the backlog, and exists only while something follows the WAL.
     pub(super) dir: PathBuf,
-    pub(super) scraping: Arc<ScrapeService>,
+    pub(crate) scraping: Arc<ScrapeService>,
     pub(super) queries: Arc<QueryService>,
     pub(super) writes: Arc<WriteService>,
 }

@@ -19,6 +19,7 @@ pub(crate) mod retry_after;
 pub(crate) mod tls_config;
 mod tracing;
 mod tunnel;
+mod unix_socket;
 
 pub(crate) use connector::{HttpRoute, TlsSettings};
 pub(crate) use proxy::{ProxyRules, ProxyServer};

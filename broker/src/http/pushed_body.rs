@@ -101,7 +101,7 @@ fn busy(why: &MemoryBusy) -> ApiResponse {
 }
 
 /// RFC 1950 §2.2: the method is 8, and the first two bytes are a multiple of 31.
-fn has_zlib_header(body: &[u8]) -> bool {
+pub(crate) fn has_zlib_header(body: &[u8]) -> bool {
     body.first_chunk().is_some_and(|&head: &[u8; 2]| {
         head[0] & 0x0f == 8 && u16::from_be_bytes(head).is_multiple_of(31)
     })

@@ -22,6 +22,8 @@ pub(crate) mod series_limits;
 pub(crate) mod series_owners;
 mod services;
 mod stored_samples;
+mod unnamed_processes;
+mod wide_series;
 pub(crate) mod write_service;
 pub mod writer;
 

@@ -8,7 +8,7 @@ use crate::system::clock::{elapsed_ms, monotonic, wall_ms};
 use crate::system::query_memory::{QueryMemoryPool, ShortagePolicy};
 use crate::system::threads::StopFlag;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use strobe_promql::{
     CallerHandle, ClockReading, Deadline, LabelScope, QueryEngine, QueryError, QueryLimits,
     QueryOutput,
@@ -24,6 +24,8 @@ pub(crate) struct QueryService {
     pub(crate) memory: Arc<QueryMemoryPool>,
     /// Queries whose caller hung up. Relaxed: it is only a count.
     pub(super) abandoned: AtomicU64,
+    /// The step of a subquery that names none, or 0 for the engine's default. Relaxed: it guards no other data.
+    pub(super) subquery_step_ms: Arc<AtomicI64>,
 }
 
 /// What one query is evaluated with.
@@ -48,7 +50,13 @@ impl QueryService {
             stopping: self.stopping.clone(),
             memory: Arc::clone(&self.memory),
             abandoned: AtomicU64::new(0),
+            subquery_step_ms: Arc::clone(&self.subquery_step_ms),
         }
+    }
+
+    /// Sets the step of subqueries that name none, for all queries that begin afterwards.
+    pub(crate) fn set_subquery_step(&self, step_ms: Option<i64>) {
+        self.subquery_step_ms.store(step_ms.unwrap_or(0), Ordering::Relaxed);
     }
 
     /// Returns a service that asks the other brokers through `peers`, and shares all else with this one.
@@ -79,9 +87,12 @@ impl QueryService {
         let check_memory = || lease.check(&|| false);
         let deadline = Deadline::new(&clock, limits.time_ms_max)
             .with_memory_check(&check_memory, &forget_refusal);
+        let step_ms = Some(self.subquery_step_ms.load(Ordering::Relaxed)).filter(|ms| *ms > 0);
+        let context = QueryContext::new(&self.engine, &limits, wall_ms(), deadline);
         let result = query(&QueryContext {
             is_answer_limited: self.settings.is_answer_limited(),
-            ..QueryContext::new(&self.engine, &limits, wall_ms(), deadline)
+            engine: context.engine.with_subquery_step(step_ms),
+            ..context
         });
 
         // The allocator would keep the memory of a large query, and other programs would miss it.

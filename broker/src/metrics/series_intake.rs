@@ -13,6 +13,7 @@ use super::remote_write::{
 use super::series_limits::{
     SeriesCounts, SeriesHash, SeriesLimit, SeriesLimiter, SeriesLimits, SeriesRefusal, SeriesSender,
 };
+use super::wide_series::WideSeriesGate;
 use crate::system::clock::{monotonic, wall_ms};
 use crate::system::request_memory::{MemoryBusy, RequestMemory};
 use crate::system::threads::lock;
@@ -36,6 +37,7 @@ use strobe_wire::settings::Settings;
 pub(super) struct SeriesIntake {
     pub(super) store: Store,
     pub(super) limiter: Mutex<SeriesLimiter>,
+    pub(super) wide_series: WideSeriesGate,
     refusal_logged_at: Mutex<Option<Instant>>,
 }
 
@@ -87,7 +89,7 @@ struct HashedSeries<'m> {
 }
 
 impl SeriesIntake {
-    pub(super) fn new(settings: &Settings, store: Store) -> Self {
+    pub(super) fn new(settings: &Settings, store: Store, wide_series: WideSeriesGate) -> Self {
         let memory_bytes = hugepage_config::available::memory_bytes();
         let limits =
             SeriesLimits::of(settings, memory_bytes).expect("`BrokerConfig::of` has checked them");
@@ -96,7 +98,12 @@ impl SeriesIntake {
         let allowed = limits.value(SeriesLimit::Active).saturating_mul(2);
         let mut limiter = SeriesLimiter::new(limits, monotonic());
         limiter.inherit(&store, allowed.max(memory_bytes / MEMORY_PER_INHERITED_SERIES), wall_ms());
-        Self { store, limiter: Mutex::new(limiter), refusal_logged_at: Mutex::default() }
+        Self {
+            store,
+            limiter: Mutex::new(limiter),
+            wide_series,
+            refusal_logged_at: Mutex::default(),
+        }
     }
 
     /// A malformed message adds no series. Histograms and new series are charged to `memory`, as they can take any
@@ -133,6 +140,12 @@ impl SeriesIntake {
 
         let MessageReader { mut batch, mut unknown, aliases, mut tally, .. } = reader;
         refuse_outside(&origin.scope, &mut unknown.series, &mut tally);
+        if let Some(SeriesRefusal { samples, first, explanation }) =
+            self.refuse_wide(&mut unknown.series)
+        {
+            tally.revoke(RefusalReason::TooManyLabels, samples, || describe(&first));
+            tally.explain(RefusalReason::TooManyLabels, explanation);
+        }
         if let Some(SeriesRefusal { samples, first, explanation }) =
             self.admit(origin, unknown.series, &mut batch)
         {
@@ -171,6 +184,24 @@ impl SeriesIntake {
             );
         }
         Some(refusal)
+    }
+
+    /// Takes out the series that have more labels than the cluster allows yet.
+    pub(super) fn refuse_wide(&self, series: &mut Vec<RemoteSeries>) -> Option<SeriesRefusal> {
+        let mut refusal: Option<SeriesRefusal> = None;
+        series.retain(|one| {
+            let Some(limit) = self.wide_series.exceeded_limit(one.labels.0.len()) else {
+                return true;
+            };
+            let first = || SeriesRefusal {
+                samples: 0,
+                first: one.labels.clone(),
+                explanation: format!("with more than {limit}"),
+            };
+            refusal.get_or_insert_with(first).samples += one.samples.len() as u64;
+            false
+        });
+        refusal
     }
 
     pub(super) fn counts(&self) -> SeriesCounts {

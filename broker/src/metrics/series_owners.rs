@@ -28,7 +28,7 @@ use strobe_promql::LabelScope;
 use strobe_store::{RemoteSeries, remote_id};
 use strobe_wire::ids::HostId;
 use strobe_wire::limits::{
-    LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, LABELS_MAX, MESSAGE_BYTES_MAX,
+    LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, MESSAGE_BYTES_MAX, SERIES_LABELS_MAX,
 };
 use strobe_wire::message::ApiResponse;
 use strobe_wire::schema::Labels;
@@ -268,7 +268,7 @@ fn owner_of(map: &ShardMap, source: [&[u8]; 2]) -> u64 {
 
 /// A rule may record labels that the owner would refuse from a sender.
 fn fits_remote_write(labels: &Labels) -> bool {
-    labels.0.len() <= LABELS_MAX
+    labels.0.len() <= SERIES_LABELS_MAX
         && labels.0.iter().all(|(name, value)| {
             name.len() <= LABEL_NAME_BYTES_MAX && value.len() <= LABEL_VALUE_BYTES_MAX
         })

@@ -49,6 +49,7 @@ impl MetricServices {
             settings: settings.clone(),
             stopping: threads.stop_flag(),
             abandoned: AtomicU64::new(0),
+            subquery_step_ms: Arc::default(),
         });
         let writes = Arc::new(WriteService::new(write_commands, parts, aggregations));
 

@@ -14,6 +14,8 @@ use super::series_limits::SeriesSender;
 use super::series_limits::{SeriesCounts, SeriesRefusal};
 use super::series_owners::{OwnPart, PEER_DELTAS_PATH, PEER_WRITE_PATH, SeriesOwners};
 use super::stored_samples::StoredSamples;
+use super::unnamed_processes::UnnamedProcesses;
+use super::wide_series::WideSeriesGate;
 use super::writer::{HandoverCommand, WriteCommand};
 use crate::http::response::{text_with_status, written};
 use crate::metrics::writer::WriterInput;
@@ -27,6 +29,7 @@ use crate::system::threads::{StopFlag, lock};
 use std::sync::{Arc, Mutex};
 use strobe_aggregator::rule::AggregationRule;
 use strobe_formats::line_metrics::DecodedLines;
+use strobe_formats::otlp_metrics::OtlpTranslation;
 use strobe_wire::message::ApiResponse;
 
 use std::path::PathBuf;
@@ -50,6 +53,9 @@ pub(crate) struct WriteService {
     /// OpenTelemetry's points that were rejected. Relaxed: it is only a count.
     pub(crate) otlp_rejected: AtomicU64,
     pub(crate) otlp_senders: OtlpSenders,
+    /// The section `otlp` of `prometheus.yml`.
+    pub(crate) otlp_translation: Mutex<Arc<OtlpTranslation>>,
+    pub(super) unnamed_processes: UnnamedProcesses,
     pub(super) point_claims: PointClaims,
     delta_totals: Mutex<DeltaTotals>,
     pub(crate) lines: LineCounts,
@@ -75,7 +81,11 @@ impl WriteService {
             waiting: AtomicUsize::new(0),
             copy_gate: Arc::clone(&parts.copy_gate),
             health: parts.health.clone(),
-            intake: SeriesIntake::new(&parts.config.settings, parts.store.clone()),
+            intake: SeriesIntake::new(
+                &parts.config.settings,
+                parts.store.clone(),
+                WideSeriesGate::new(Arc::clone(&parts.gate)),
+            ),
             owners: SeriesOwners::new(parts.peers.clone()),
             pairs: HaPairs::new(parts),
             scraped: ScrapeBuffer::default(),
@@ -84,6 +94,8 @@ impl WriteService {
             output_agent: Mutex::default(),
             otlp_rejected: AtomicU64::new(0),
             otlp_senders: OtlpSenders::default(),
+            otlp_translation: Mutex::default(),
+            unnamed_processes: UnnamedProcesses::default(),
             point_claims: PointClaims::new(parts.peers.clone()),
             delta_totals: Mutex::new(DeltaTotals::new()),
         }
@@ -228,14 +240,20 @@ impl WriteService {
         origin: &WriteOrigin,
         own_part: OwnPart,
     ) -> Result<(), String> {
-        self.owners.route_unrepeated(series, origin, own_part, &|series| {
+        self.owners.route_unrepeated(series, origin, own_part, &|mut series| {
+            let too_wide = self.intake.refuse_wide(&mut series);
             let mut batch = SampleBatch::with_capacity(series.len());
-            let refusal = self.intake.admit(origin, series, &mut batch);
+            let refusal = self.intake.admit(origin, series, &mut batch).or(too_wide);
             self.store_batch(batch)?;
             refusal.map_or(Ok(()), |SeriesRefusal { samples, explanation, .. }| {
                 Err(format!("rejected {samples} samples {explanation}"))
             })
         })
+    }
+
+    /// See [`WideSeriesGate::exceeded_limit`].
+    pub(crate) fn exceeded_label_limit(&self, label_count: usize) -> Option<String> {
+        self.intake.wide_series.exceeded_limit(label_count)
     }
 
     pub(crate) fn series_counts(&self) -> SeriesCounts {

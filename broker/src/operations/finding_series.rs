@@ -160,6 +160,7 @@ impl BrokerSurvey<'_> {
                 ),
                 (key(findings::ARCHIVE_FAILING, broker), answer.archive_trouble.is_some()),
                 (key(findings::FORWARDING_FAILING, broker), !answer.forwarding_troubles.is_empty()),
+                (key(findings::DISCOVERY_FAILING, broker), !answer.discovery_troubles.is_empty()),
                 (key(findings::SEALING_FAILS, broker), answer.maintenance_failure.is_some()),
                 (key("frames-lost", broker), answer.has_lost_frames),
                 (key("damage-found", broker), answer.has_found_damage),

@@ -163,6 +163,9 @@ pub(crate) fn of_stored_data(name: &str, report: &VitalsReport, found: &mut Vec<
     for trouble in &report.forwarding_troubles {
         push_bad(found, FORWARDING_FAILING, &format!("{name}: {trouble}"));
     }
+    for trouble in &report.discovery_troubles {
+        push_bad(found, DISCOVERY_FAILING, &format!("{name}: {trouble}"));
+    }
     if let Some(delay) = &report.expiry_delay {
         let kind = if delay.needs_action { FindingSeverity::Bad } else { FindingSeverity::Note };
         let why = format!("{name} delays expiry: {}", delay.why);
@@ -419,6 +422,7 @@ pub(crate) const NOT_HEALTHY: &str = "not-sound";
 pub(crate) const EXPIRY_DELAYED: &str = "expiry-delayed";
 pub(crate) const ARCHIVE_FAILING: &str = "archive-failing";
 pub(crate) const FORWARDING_FAILING: &str = "forwarding-failing";
+pub(crate) const DISCOVERY_FAILING: &str = "discovery-failing";
 pub(crate) const SAMPLES_CUT: &str = "samples-cut";
 pub(crate) const LOGS_CUT: &str = "logs-cut";
 pub(crate) const SEALING_FAILS: &str = "sealing-fails";

@@ -22,6 +22,7 @@ use crate::logs::redis::LogRedisService;
 use crate::metrics::query_service::QueryService;
 use crate::metrics::write_service::WriteService;
 use crate::peers::{LIST_TIMEOUT_MS, PeerClient};
+use crate::scraping::ScrapeService;
 use crate::storage::bucket::BucketService;
 use crate::storage::redis_service::RedisService;
 use crate::storage::registry::HostRegistry;
@@ -47,6 +48,7 @@ pub(crate) struct HealthService {
     pub(super) queries: Arc<QueryService>,
     pub(super) redis: Arc<RedisService>,
     pub(super) checks: Arc<CheckService>,
+    pub(super) scraping: Arc<ScrapeService>,
     pub(super) stopping: StopFlag,
     pub(super) net_counts: Arc<Mutex<SessionCounts>>,
     pub(super) links: Mutex<PeerLinks>,
@@ -181,6 +183,7 @@ impl HealthService {
                 free_bytes: strobe_journal::free_bytes(&self.dir).ok(),
             }),
             forwarding_troubles: self.forwarding.troubles(),
+            discovery_troubles: self.scraping.discovery_troubles(),
             archive_trouble: self
                 .bucket
                 .as_ref()

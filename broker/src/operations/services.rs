@@ -139,6 +139,7 @@ impl OperationServices {
             copies: Arc::clone(copies),
             alert_documents: documents.clone(),
             forwarding: Arc::clone(&forwarding.status),
+            scraping: Arc::clone(&forwarding.scraping),
             stranded_history: parts
                 .bucket
                 .is_none()

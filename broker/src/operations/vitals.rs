@@ -99,6 +99,8 @@ pub(crate) struct VitalsReport {
     pub(crate) disk: Option<DiskUse>,
     /// What is wrong with its outputs and aggregations.
     pub(crate) forwarding_troubles: Vec<String>,
+    /// Why some of its jobs cannot refresh their targets.
+    pub(crate) discovery_troubles: Vec<String>,
     /// What is wrong with its archive.
     pub(crate) archive_trouble: Option<String>,
     /// The deletions of series that are in force, and whose samples are in none of its files.

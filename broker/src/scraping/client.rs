@@ -14,6 +14,7 @@ use flate2::read::MultiGzDecoder;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io;
+use std::path::PathBuf;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 use strobe_rules::channels::{ChannelSettings, HttpSettings};
@@ -27,6 +28,9 @@ pub(crate) struct ConfiguredClient {
     http: HttpSettings,
     /// Tells its connections from those that were made before a reload.
     id: u64,
+    may_redirect: bool,
+    /// Takes the place of every URL's host.
+    socket: Option<PathBuf>,
 
     tls: Mutex<Option<LoadedTls>>,
     /// With the time until which it is used. A failure is remembered too, or every target would ask in turn.
@@ -77,7 +81,19 @@ struct RequestHop<'a> {
 impl ConfiguredClient {
     pub(crate) fn new(http: &HttpSettings) -> Self {
         let id = getrandom::u64().expect("the kernel has random numbers");
-        Self { http: http.clone(), id, tls: Mutex::default(), token: Mutex::default() }
+        Self {
+            http: http.clone(),
+            id,
+            may_redirect: true,
+            socket: None,
+            tls: Mutex::default(),
+            token: Mutex::default(),
+        }
+    }
+
+    /// Returns a client whose requests have credentials of their own, and so follow no redirect.
+    pub(super) fn for_service(http: &HttpSettings, socket: Option<PathBuf>) -> Self {
+        Self { may_redirect: false, socket, ..Self::new(http) }
     }
 
     /// Says which of its files cannot be read now.
@@ -163,7 +179,8 @@ impl ConfiguredClient {
             let is_redirect = matches!(status, 307 | 308)
                 || matches!(status, 301..=303) && hop.request.body.is_none();
             let location = header(&response, "location");
-            if !is_redirect || location.is_empty() || hop.config.json("follow_redirects") == false {
+            let may_follow = self.may_redirect && hop.config.json("follow_redirects") != false;
+            if !is_redirect || location.is_empty() || !may_follow {
                 return Ok(response);
             }
 
@@ -214,7 +231,11 @@ impl ConfiguredClient {
                 line_bytes + if hop.request.body.is_some() { 64 << 10 } else { 1024 },
             )
             .max_idle_age(IDLE_MAX);
-        let agent = HttpRoute::new(proxy, tls.map(|it| it.settings)).into_pooling_agent(options);
+        let route = match &self.socket {
+            Some(path) => HttpRoute::of_socket(path.clone()),
+            None => HttpRoute::new(proxy, tls.map(|it| it.settings)),
+        };
+        let agent = route.into_pooling_agent(options);
         let response = hop.run(&agent).map_err(explain)?;
         *kept = Some(KeptConnection { agent, digest });
         Ok(response)
@@ -359,7 +380,7 @@ fn header<'r>(response: &'r Response<Body>, name: &str) -> &'r str {
     response.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
 }
 
-fn explain(error: ureq::Error) -> String {
+pub(super) fn explain(error: ureq::Error) -> String {
     match error {
         ureq::Error::BadUri(_) => BAD_URL.to_owned(),
         ureq::Error::Timeout(_) => "timed out".to_owned(),

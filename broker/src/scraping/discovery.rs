@@ -1,12 +1,13 @@
-//! Keeps the targets of static, file, DNS, HTTP and Kubernetes discovery current.
+//! Keeps the targets of static, file, DNS, HTTP, Kubernetes, Docker, Consul and EC2 discovery current.
 //!
-//! A source has *parts*: its files, its names, or its one URL. A part that fails keeps its last targets. Each refresh
+//! A source has *parts*: its files, its names, its services, or its one URL. A part that fails keeps its last targets. Each refresh
 //! over the network has a thread of its own, so a source that hangs delays no other.
 
 use super::body::BodyLimit;
 use super::client::{ConfiguredClient, OutgoingRequest};
 use super::files::{self, DOCUMENT_BYTES_MAX};
 use super::kubernetes::source::KubeSource;
+use super::services::{FoundParts, ServiceClient};
 use crate::system::clock::{elapsed_ms, monotonic};
 use crate::system::config_files::matching_files;
 use crate::system::threads::{lock, spawn};
@@ -29,6 +30,8 @@ pub(crate) struct TargetSources(BTreeMap<u64, Arc<TargetSource>>);
 struct TargetSource {
     config: DiscoveryConfig,
     client: OnceLock<ConfiguredClient>,
+    /// Only the thread of the current refresh uses it.
+    service: Mutex<Option<ServiceClient>>,
     state: Mutex<SourceState>,
 }
 
@@ -66,6 +69,7 @@ impl TargetSources {
                 Arc::new(TargetSource {
                     config: config.clone(),
                     client: OnceLock::new(),
+                    service: Mutex::default(),
                     state: Mutex::default(),
                 })
             });
@@ -87,6 +91,7 @@ impl TargetSources {
                 found.errors.extend(part.error.clone());
             }
         }
+        found.errors.dedup();
         found
     }
 }
@@ -102,7 +107,9 @@ impl TargetSource {
             DiscoveryKind::Files(patterns) => {
                 state.poll_files(patterns, self.config.dialect, is_due);
             }
-            DiscoveryKind::Dns { .. } | DiscoveryKind::Http { .. }
+            DiscoveryKind::Dns { .. }
+            | DiscoveryKind::Http { .. }
+            | DiscoveryKind::Service { .. }
                 if is_due && !state.is_refreshing =>
             {
                 let source = Arc::clone(self);
@@ -125,6 +132,12 @@ impl TargetSource {
                     "",
                     self.fetch(self.client.get_or_init(|| ConfiguredClient::new(http)), url),
                 );
+            }
+            DiscoveryKind::Service { kind, http } => {
+                let found = lock(&self.service)
+                    .get_or_insert_with(|| ServiceClient::new(kind, http))
+                    .refresh(kind);
+                lock(&self.state).record_parts(found);
             }
             DiscoveryKind::Static(_) | DiscoveryKind::Files(_) | DiscoveryKind::Kubernetes(_) => {}
         }
@@ -183,6 +196,17 @@ impl SourceState {
                 &name,
                 bytes.and_then(|bytes| parse_groups(&name, &bytes, "__meta_filepath", dialect)),
             );
+        }
+    }
+
+    /// Without the list of parts, all of them keep their targets.
+    fn record_parts(&mut self, found: Result<FoundParts, String>) {
+        match found {
+            Ok(found) => {
+                self.parts.retain(|name, _| found.contains_key(name));
+                found.into_iter().for_each(|(name, outcome)| self.record(&name, outcome));
+            }
+            Err(why) => self.record("", Err(why)),
         }
     }
 

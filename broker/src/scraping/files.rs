@@ -40,7 +40,7 @@ fn file_warnings(config: &PrometheusConfig) -> Vec<String> {
         let mut found = ConfiguredClient::new(http).unreadable_files();
         for source in sources {
             match &source.kind {
-                DiscoveryKind::Http { http, .. } => {
+                DiscoveryKind::Http { http, .. } | DiscoveryKind::Service { http, .. } => {
                     found.extend(ConfiguredClient::new(http).unreadable_files());
                 }
                 DiscoveryKind::Files(patterns) => {

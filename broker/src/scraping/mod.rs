@@ -17,6 +17,7 @@ mod plan;
 
 mod body;
 pub(crate) mod client;
+mod services;
 mod slot;
 
 mod agent_targets;

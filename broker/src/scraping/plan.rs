@@ -228,6 +228,10 @@ impl ScrapePool {
         }
     }
 
+    pub(super) fn discovery_error(&self) -> Option<&String> {
+        self.found.errors.first()
+    }
+
     pub(super) fn discovered_labels<T>(&self, target: &DiscoveredTarget<T>) -> LabelSet {
         labels_at(&self.job, &self.found, target.place)
     }

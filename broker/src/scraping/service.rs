@@ -123,6 +123,7 @@ impl ScrapeService {
         let config = read_config(path, dialect).inspect_err(|_| self.note_failed_reload())?;
         log::info!("loaded {}; scrape jobs: {}", path.display(), config.jobs.len());
         config.warnings.iter().for_each(|warning| log::warn!("{warning}"));
+        *lock(&self.writes.otlp_translation) = Arc::new(config.otlp.clone());
         *lock(&self.loaded) = LoadedConfig {
             config: Some(Arc::new(config)),
             at_ms: wall_ms(),
@@ -142,6 +143,16 @@ impl ScrapeService {
 
     pub(crate) fn config(&self) -> Option<Arc<PrometheusConfig>> {
         lock(&self.loaded).config.clone()
+    }
+
+    /// Returns a sentence for some jobs of `prometheus.yml` whose last discovery has failed.
+    pub(crate) fn discovery_troubles(&self) -> Vec<String> {
+        const SHOWN_MAX: usize = 5;
+        let (Some(config), Some(plan)) = (self.config(), self.plan()) else { return Vec::new() };
+        let troubles = config.jobs.keys().filter_map(|name| {
+            Some(format!("job {name:?}: {}", plan.pools.get(name)?.discovery_error()?))
+        });
+        troubles.take(SHOWN_MAX).collect()
     }
 
     pub(super) fn plan(&self) -> Option<Arc<ScrapePlan>> {

@@ -11,8 +11,11 @@ use crate::system::threads::lock;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use strobe_formats::prometheus_text::BoundLabel;
 use strobe_scrape::cache::{ScrapeContent, ScrapeCounts, SeriesCache};
 use strobe_scrape::exposition::{ExpositionReader, MetricMetadata, excerpt};
+use strobe_scrape::label_limits::{LabelLimit, excess, narrowed};
+use strobe_scrape::target::ScrapeTarget;
 use strobe_wire::schema::STALE;
 
 #[derive(Debug, Default)]
@@ -31,6 +34,8 @@ struct ScrapeState {
     usual_bytes: usize,
     /// What the broker has to say about a page that it made itself.
     page_warning: Option<String>,
+    /// The target with the labels that its `up` has, if it has more than can be stored.
+    narrowed: Option<ScrapeTarget>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -72,25 +77,27 @@ impl TargetSlot {
 impl DueScrape {
     pub(super) fn run(&self, service: &ScrapeService, connection: ConnectionUse) {
         let job = &self.planned.pool.job;
-        let target = self.planned.target();
+        let label_limit = |count| service.writes.exceeded_label_limit(count);
         let started_at = monotonic();
+
+        // A target whose own labels are too many still needs an `up`, or no alert could fire for it.
+        let target = self.planned.target();
+        let own_excess = excess(&target.report_labels("up"), &label_limit);
+        let narrowed = own_excess
+            .is_some()
+            .then(|| ScrapeTarget { labels: narrowed(&target.labels), ..target.clone() });
+        if lock(&self.planned.slot.state).as_ref().is_some_and(|it| it.narrowed != narrowed) {
+            self.retire(service);
+        }
+        let target = narrowed.as_ref().unwrap_or(target);
+
         let mut state = lock(&self.planned.slot.state);
-        let state = state.get_or_insert_with(|| {
-            service.writes.reserve_series(
-                REPORT_METRICS[..USUAL_REPORT_COUNT]
-                    .iter()
-                    .map(|metric| target.report_labels(metric)),
-            );
-            Box::new(ScrapeState {
-                cache: SeriesCache::new(SeriesHash::of),
-                report_keys: REPORT_METRICS
-                    .map(|metric| SeriesHash::of(&target.report_labels(metric))),
-                connection: None,
-                usual_bytes: 0,
-                page_warning: None,
-            })
-        });
-        let response = self.respond(service, state, connection);
+        let state =
+            state.get_or_insert_with(|| ScrapeState::new(service, target, narrowed.clone()));
+        let response = match own_excess {
+            Some(excess) => Err(format!("not scraped: the target has {excess}")),
+            None => self.respond(service, state, connection),
+        };
         state.connection.take_if(|_| connection != ConnectionUse::Keep || response.is_err());
 
         // Samples take many times the memory of their text.
@@ -109,13 +116,18 @@ impl DueScrape {
             let reader = ExpositionReader::new(job, &response.content_type, body);
             let content = state
                 .cache
-                .read(job, target, reader.clone(), &mut counts)
+                .read(job, target, reader.clone(), &label_limit, &mut counts)
                 .map_err(|why| why.to_string())?;
             metadata = Some(service.shared_metadata(content.metadata_digest, &reader));
             state.usual_bytes = body_bytes;
             Ok(content)
         });
-        let error = content.as_ref().err().cloned();
+        let error = match &content {
+            Ok(content) => {
+                content.oversized.first().map(|it| self.explain_oversized(it, &label_limit))
+            }
+            Err(why) => Some(why.clone()),
+        };
         let content = content.unwrap_or_else(|_| state.end_series());
 
         let duration = monotonic() - started_at;
@@ -140,6 +152,14 @@ impl DueScrape {
             warning,
             metadata,
         };
+    }
+
+    fn explain_oversized(&self, line: &[u8], label_limit: LabelLimit<'_>) -> String {
+        let job = &self.planned.pool.job;
+        let labels = job.series_labels(self.planned.target(), line, BoundLabel::default());
+        let excess = labels.ok().flatten().and_then(|labels| excess(&labels, label_limit));
+        let excess = excess.as_deref().unwrap_or("too many labels");
+        format!("a series has {excess}, so it is not stored: {}", excerpt(line))
     }
 
     /// Marks all series of a target that is gone as stale.
@@ -222,7 +242,7 @@ impl DueScrape {
         report: [f64; REPORT_METRICS.len()],
     ) -> Option<String> {
         let job = &self.planned.pool.job;
-        let target = self.planned.target();
+        let target = state.narrowed.as_ref().unwrap_or_else(|| self.planned.target());
         let report_count = if job.has_extra_metrics { report.len() } else { USUAL_REPORT_COUNT };
         let report_keys = &state.report_keys[..report_count];
         let at_ms = self.at_ms;
@@ -269,6 +289,23 @@ impl DueScrape {
 }
 
 impl ScrapeState {
+    fn new(
+        service: &ScrapeService,
+        target: &ScrapeTarget,
+        narrowed: Option<ScrapeTarget>,
+    ) -> Box<Self> {
+        let usual = REPORT_METRICS[..USUAL_REPORT_COUNT].iter();
+        service.writes.reserve_series(usual.map(|metric| target.report_labels(metric)));
+        Box::new(Self {
+            cache: SeriesCache::new(SeriesHash::of),
+            report_keys: REPORT_METRICS.map(|metric| SeriesHash::of(&target.report_labels(metric))),
+            connection: None,
+            usual_bytes: 0,
+            page_warning: None,
+            narrowed,
+        })
+    }
+
     fn end_series(&mut self) -> ScrapeContent<'static, SeriesHash> {
         ScrapeContent { stale: self.cache.mark_stale(), ..ScrapeContent::with_capacity(0) }
     }

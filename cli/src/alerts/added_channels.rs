@@ -43,6 +43,10 @@ pub(super) fn add(args: &NewChannelArgs) -> Result<String, String> {
         );
     }
 
+    let mut words = args.only.iter().flat_map(|filter| filter.split(',')).map(str::trim);
+    if let Some(word) = words.find(|word| ["critical", "warning", "info"].contains(word)) {
+        return Err(format!("a bare word is a host; for the severity, write severity={word}"));
+    }
     warn_of_host_label(&args.only);
     let body = json!({ "name": args.name, "kind": args.kind, "settings": settings, "filter": parse_alternatives(&args.only)? });
     let answer = BrokerRequest::to("channels/add").post_json(&args.to, &body)?;

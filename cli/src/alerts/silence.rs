@@ -102,6 +102,9 @@ fn list(args: &SilenceListArgs) -> Result<String, String> {
 }
 
 fn add(args: &NewSilenceArgs) -> Result<String, String> {
+    for word in args.matchers.iter().filter(|word| has_operator(word)) {
+        crate::typed_values::parse_filter(word)?;
+    }
     let zone =
         args.repeat.as_ref().map(|_| args.zone.clone().map_or_else(own_zone, Ok)).transpose()?;
     let silence = BrokerRequest::to("silences")

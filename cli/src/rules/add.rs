@@ -4,7 +4,7 @@ use super::apply::{post, print_warnings};
 use super::hosts::{hosts_with, warn_of_unknown_hosts};
 use crate::ask::BrokerTarget;
 use crate::client::{cell, items, parse_answer};
-use crate::typed_values::{parse_alternatives, parse_listed_name, parse_threshold};
+use crate::typed_values::{listed_names, parse_alternatives, parse_threshold};
 use clap::ArgGroup;
 use serde_json::{Value, json};
 use strobe_rules::default_rules::default_rule_names;
@@ -32,10 +32,10 @@ pub(crate) struct NewRuleArgs {
     #[arg(long, value_name = "NAME")]
     service: Option<String>,
     /// Only on this host. May be repeated. Defaults to all, or to those on which the container or service runs now.
-    #[arg(long, value_delimiter = ',', value_parser = parse_listed_name)]
+    #[arg(long)]
     host: Vec<String>,
     /// Not on this host. May be repeated.
-    #[arg(long, value_name = "HOST", value_delimiter = ',', value_parser = parse_listed_name)]
+    #[arg(long, value_name = "HOST")]
     except: Vec<String>,
     /// Only series that match, such as site=berlin or 'mountpoint!=/boot'. May be repeated.
     #[arg(long = "where", value_name = "MATCHER", conflicts_with_all = ["container", "service"])]
@@ -68,7 +68,7 @@ pub(super) fn run(args: &NewRuleArgs) -> Result<String, String> {
     rule["labels"] = json!({ "severity": args.severity });
 
     let compiled = post(&args.to, "compile", &json!({ "rule": rule }))?;
-    warn_of_unknown_hosts(&args.to, args.host.iter().chain(&args.except))?;
+    warn_of_unknown_hosts(&args.to, listed_names(&[&args.host[..], &args.except].concat()).iter())?;
     if print_warnings(&compiled["warnings"]) > 0 && !args.force {
         return Err("nothing was added; correct the rule, or add it anyway with --force".to_owned());
     }
@@ -98,11 +98,13 @@ fn threshold_rule(args: &NewRuleArgs, quantity: &str) -> Result<Value, String> {
 
     let mut matchers = parse_alternatives(&args.matchers)?;
     if !args.host.is_empty() {
-        let names =
-            Vec::from_iter(args.host.iter().map(|host| regex::escape(host).replace("\\-", "-")));
+        let names = Vec::from_iter(
+            listed_names(&args.host).iter().map(|host| regex::escape(host).replace("\\-", "-")),
+        );
         matchers.push(format!("instance=~{}", json!(names.join("|"))));
     }
-    matchers.extend(args.except.iter().map(|host| format!("instance!={}", json!(host))));
+    matchers
+        .extend(listed_names(&args.except).iter().map(|host| format!("instance!={}", json!(host))));
     let matchers = Some(matchers).filter(|all| !all.is_empty());
     Ok(json!({
         "threshold": { "metric": metric, "where": matchers, "above": args.above, "below": args.below },
@@ -115,7 +117,7 @@ fn stopped_rule(args: &NewRuleArgs) -> Result<Value, String> {
     let kind = if args.container.is_some() { "container" } else { "service" };
     let name = args.container.as_deref().or(args.service.as_deref()).unwrap_or_default();
 
-    let mut hosts = args.host.clone();
+    let mut hosts = listed_names(&args.host);
     if hosts.is_empty() {
         let active = |unit: &str| {
             format!(r#"node_systemd_unit_state{{name={}, state="active"}} == 1"#, json!(unit))
@@ -126,7 +128,7 @@ fn stopped_rule(args: &NewRuleArgs) -> Result<Value, String> {
         };
         hosts = hosts_with(&args.to, &running)?;
     }
-    hosts.retain(|host| !args.except.contains(host));
+    hosts.retain(|host| !listed_names(&args.except).contains(host));
     if hosts.is_empty() {
         let collector = if args.container.is_some() { "container" } else { "systemd" };
         return Err(format!(

@@ -5,7 +5,7 @@ use super::hosts::warn_of_unknown_hosts;
 use crate::ask::BrokerTarget;
 use crate::client::{BrokerRequest, ListingArgs, cell, items};
 use crate::output::table;
-use crate::typed_values::{parse_listed_name, parse_threshold};
+use crate::typed_values::{listed_names, parse_threshold};
 use serde_json::{Value, json};
 
 #[derive(Debug, clap::Args)]
@@ -21,7 +21,7 @@ pub(crate) struct RuleSwitchArgs {
     #[command(flatten)]
     rule: DefaultRuleArgs,
     /// Only for this host. May be repeated.
-    #[arg(long, value_delimiter = ',', value_parser = parse_listed_name)]
+    #[arg(long)]
     host: Option<Vec<String>>,
 }
 
@@ -56,13 +56,15 @@ pub(super) fn list(args: &ListingArgs) -> Result<String, String> {
 }
 
 pub(super) fn disable(args: &RuleSwitchArgs) -> Result<String, String> {
-    let text = adjust(&args.rule, json!({ "is_enabled": false, "hosts": args.host }))?;
-    warn_of_unknown_hosts(&args.rule.to, args.host.iter().flatten())?;
+    let hosts = args.host.as_deref().map(listed_names);
+    let text = adjust(&args.rule, json!({ "is_enabled": false, "hosts": hosts }))?;
+    warn_of_unknown_hosts(&args.rule.to, hosts.iter().flatten())?;
     Ok(text)
 }
 
 pub(super) fn enable(args: &RuleSwitchArgs) -> Result<String, String> {
-    adjust(&args.rule, json!({ "is_enabled": true, "hosts": args.host }))
+    let hosts = args.host.as_deref().map(listed_names);
+    adjust(&args.rule, json!({ "is_enabled": true, "hosts": hosts }))
 }
 
 pub(super) fn set(args: &RuleThresholdArgs) -> Result<String, String> {

@@ -28,7 +28,7 @@ pub use raw::{RawSeries, compress, put_labels, visit_raw_series};
 pub use tally::{RefusalReason, TimeBounds, WriteTally};
 
 use crate::protobuf::{MessageFields, put_bytes, put_double, put_int64};
-use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, LABELS_MAX};
+use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, SERIES_LABELS_MAX};
 
 /// The label that names the metric.
 pub const METRIC_NAME: &str = "__name__";
@@ -271,7 +271,7 @@ impl<'m> LabelBytes<'m> {
 fn check_labels<'m>(labels: &[LabelBytes<'m>]) -> Result<Vec<WrittenLabel<'m>>, RefusalReason> {
     let labels = labels.iter().filter(|label| !label.value.is_empty());
     let count = labels.clone().count();
-    if LABELS_MAX < count {
+    if SERIES_LABELS_MAX < count {
         return Err(RefusalReason::TooManyLabels);
     }
 

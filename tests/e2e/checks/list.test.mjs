@@ -61,6 +61,14 @@ test("a check by URL outlives its machine, and finds its text in a compressed pa
   assert.equal((await untilListed(strobe, "gone", isUp)).check, site.url("/gzip"));
 });
 
+test("a check finds its text in every usual compression", async () => {
+  const names = ["xgzip", "zlib", "deflate"];
+  for (const name of names) {
+    await strobe.command("checks", "add", site.url(`/${name}`), `--host=${name}`, "--text=Welcome");
+  }
+  for (const name of names) await untilListed(strobe, name, isUp);
+});
+
 test("the verdict of a failing check ends with its removal, so that its alert resolves", async () => {
   for (const check of [`tls:${CLOSED_PORT}`, `tcp:${CLOSED_PORT}`]) {
     await strobe.command("checks", "add", check, "--host=localhost");

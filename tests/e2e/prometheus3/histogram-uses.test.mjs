@@ -2,31 +2,16 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { instant, query, result, values } from "./support/client.mjs";
+import { instant, query, values } from "./support/client.mjs";
 import { minute } from "./support/float-data.mjs";
-import { CASES, HISTOGRAM_TIMES, histogramOf, histogramSeries } from "./support/histogram-data.mjs";
+import { CASES, histogramOf, histogramSeries } from "./support/histogram-data.mjs";
 import { write } from "./support/remote-write.mjs";
 import { startBroker, stopAll, until } from "./support/servers.mjs";
 
-const UNSUPPORTED = [
-  "wait + wait",
-  "wait > 1",
-  "-wait",
-  "wait or vector(1)",
-  "abs(wait)",
-  "scalar(wait)",
-  "max(rate(wait[5m]))",
-  "topk(1, wait)",
-  "sum_over_time(wait[5m])",
-  "resets(wait[5m])",
-  "rate(wait[5m:1m])",
-  "histogram_count(wait - wait)",
-  "histogram_quantile(0.9, max(wait))",
-  'histogram_sum(label_replace(wait, "a", "b", "", ""))',
-];
 const RULES = [
   { record: "live:mean", expr: "histogram_avg(sum(rate(live[30m])))" },
   { alert: "Slow", expr: "histogram_quantile(0.9, sum by (job) (rate(live[30m]))) > 5" },
+  { record: "live:known", expr: "vector(3) and on () live" },
   { record: "live:rate", expr: "sum(rate(live[30m]))" },
 ];
 
@@ -42,11 +27,13 @@ before(async () => {
 });
 after(stopAll);
 
-for (const expression of UNSUPPORTED) {
-  test(`${expression} gives an error`, async () => {
-    for (const when of HISTOGRAM_TIMES) await assert.rejects(result(strobe, expression, when), /native histogram/);
-  });
-}
+test("an operation that ignores histograms says so", async () => {
+  for (const expression of ["wait > 1", "abs(wait)", "max(rate(wait[5m]))", "topk(1, wait)", "deriv(wait[5m])"]) {
+    const { data, infos } = await query(strobe, expression, instant(minute(10)));
+    assert.deepEqual(data.result, []);
+    assert.match(String(infos), /histogram/, expression);
+  }
+});
 
 test("functions that ignore values see one sample for each histogram", async () => {
   const when = instant(minute(10) + 5000);
@@ -55,9 +42,6 @@ test("functions that ignore values see one sample for each histogram", async () 
   assert.deepEqual(await values(strobe, "count_over_time(wait[5m])", when), [10, 10]);
   assert.deepEqual(await values(strobe, 'timestamp(wait{instance="web-0"})', when), [minute(10) / 1000]);
 });
-
-test("a range selector gives an error", () =>
-  assert.rejects(result(strobe, "wait[5m]", instant(minute(10))), /native histogram/));
 
 test("a selector without a name leaves histograms out, with a warning", async () => {
   const { data, warnings } = await query(strobe, 'count({job="shop"})', instant(minute(10)));
@@ -70,6 +54,7 @@ test("strobe query does not print a histogram as a number", () =>
 
 test("rules record and alert on histogram functions", async () => {
   assert.equal(await until("the mean is recorded", async () => (await values(strobe, "round(live:mean, 0.01)"))[0]), 7);
+  assert.equal(await until("floats are filtered by them", async () => (await values(strobe, "live:known"))[0]), 3);
   await until("the alert fires", async () => (await rule("Slow")).state === "firing");
 });
 

@@ -1,7 +1,7 @@
-//! Decodes a chunked body (RFC 9112, 7.1), which the log exporters of OpenTelemetry for Java and JavaScript send.
+//! Decodes a chunked body (RFC 9112, 7.1), which clients send when they do not know its length.
 //!
 //! The framing is read strictly, so that no proxy before us can see the request end elsewhere. Extensions and trailers
-//! are refused: no sender of logs uses them.
+//! are refused: no usual client sends them.
 
 use super::headers::refusal;
 use super::request::HttpRefusal;

@@ -5,7 +5,7 @@
 use super::log_targets;
 use crate::routes::JOB_REPORT_PATH;
 use std::net::IpAddr;
-use strobe_broker::api::{LOKI_TAIL_PATH, LogRequestKind, is_elasticsearch_path, is_sample_push};
+use strobe_broker::api::{LOKI_TAIL_PATH, is_elasticsearch_path};
 use strobe_wire::message::RequestOrigin;
 
 use super::headers::{RequestHeaders, refusal};
@@ -91,15 +91,17 @@ pub(super) fn parse(
     let tail = tail_handshake(&headers, method, &target)?;
     // A job may send its log with a report. Only its end is kept, so it needs no limit.
     let is_report = target.starts_with(JOB_REPORT_PATH);
-    let report_bytes = if is_report { content_length(&headers, usize::MAX)? } else { 0 };
+    let is_chunked = head.version == Some(1) && is_chunked(&headers);
+    let report_bytes =
+        if is_report && !is_chunked { content_length(&headers, usize::MAX)? } else { 0 };
     let unwanted_bytes = report_bytes.saturating_sub(JOB_MESSAGE_BYTES_MAX);
     let head = if method == HttpMethod::Get && is_live(&target) {
         RequestHead::Upgrade { key: web_socket_key(&headers, "/live")? }
     } else {
         // HTTP/1.0 connections are always closed after one response.
         let keep_alive = head.version == Some(1) && !headers.has_token("connection", "close");
-        let is_chunked = head.version == Some(1) && is_chunked_push(&headers, method, &target);
         let body_bytes = match is_chunked {
+            true if is_report => JOB_MESSAGE_BYTES_MAX,
             true => limits.body_bytes_max,
             false if is_report => report_bytes - unwanted_bytes,
             false => content_length(&headers, limits.body_bytes_max)?,
@@ -228,17 +230,18 @@ fn web_socket_key(headers: &RequestHeaders<'_, '_>, path: &str) -> Result<String
     Ok(key.to_owned())
 }
 
-fn is_chunked_push(headers: &RequestHeaders<'_, '_>, method: HttpMethod, target: &str) -> bool {
-    let path = target.split('?').next().unwrap_or_default();
-    (LogRequestKind::of(method.text(), path) == Some(LogRequestKind::Push) || is_sample_push(path))
-        && headers.one("transfer-encoding").is_ok_and(|name| name.eq_ignore_ascii_case("chunked"))
+fn is_chunked(headers: &RequestHeaders<'_, '_>) -> bool {
+    headers.one("transfer-encoding").is_ok_and(|name| name.eq_ignore_ascii_case("chunked"))
         && headers.all("content-length").next().is_none()
 }
 
 fn content_length(headers: &RequestHeaders<'_, '_>, max: usize) -> Result<usize, HttpRefusal> {
-    // A body is counted against the memory budget before it is read, so its length must be known.
+    // With two ways to find the end, a proxy before us may see the request end elsewhere than we do.
     if headers.all("transfer-encoding").next().is_some() {
-        return refusal(411, "send the body with Content-Length; chunked bodies are not supported");
+        return refusal(
+            411,
+            "send either Content-Length or, in HTTP/1.1, only Transfer-Encoding: chunked",
+        );
     }
 
     let mut lengths = headers.all("content-length");

@@ -100,7 +100,13 @@ enum HttpState {
     /// Has the head, collects the body.
     Body { deadline_ms: u64, request: HttpRequest, body_bytes: usize, expects_continue: bool },
     /// The same for a chunked body, whose bytes pass through the buffer.
-    Chunks { deadline_ms: u64, request: HttpRequest, decoder: ChunkDecoder, expects_continue: bool },
+    Chunks {
+        deadline_ms: u64,
+        request: HttpRequest,
+        decoder: ChunkDecoder,
+        bytes_max: usize,
+        expects_continue: bool,
+    },
     /// A request is being answered.
     Busy { keep_alive: bool },
     /// Nothing more comes: refused, upgraded or closed.
@@ -205,6 +211,15 @@ impl HttpConnection {
     /// The head that waits for [`Self::release`] or [`Self::close`].
     pub(crate) fn held(&self) -> Option<&RequestHead> {
         if let HttpState::Held { head, .. } = &self.state { Some(head) } else { None }
+    }
+
+    /// Lowers the limit of the held head's body, if that is chunked.
+    pub(crate) fn limit_chunks(&mut self, bytes_max: usize) {
+        if let HttpState::Held { head, .. } = &mut self.state
+            && let RequestHead::Request { body_bytes, is_chunked: true, .. } = head
+        {
+            *body_bytes = bytes_max.min(*body_bytes);
+        }
     }
 
     /// Gives up the current request and takes no further one.
@@ -312,7 +327,7 @@ impl HttpConnection {
                 self.refuse(503, "timed out waiting for the broker to authenticate the request")
             }),
             HttpState::Body { .. } => self.poll_body(now_ms),
-            HttpState::Chunks { .. } => self.poll_chunks(now_ms, limits),
+            HttpState::Chunks { .. } => self.poll_chunks(now_ms),
             HttpState::Busy { .. } | HttpState::Closed => None,
         }
     }
@@ -412,9 +427,14 @@ impl HttpConnection {
                 let deadline_ms = now_ms.saturating_add(limits.body_timeout_ms);
                 if is_chunked {
                     let decoder = ChunkDecoder::default();
-                    self.state =
-                        HttpState::Chunks { deadline_ms, request, decoder, expects_continue };
-                    return self.poll_chunks(now_ms, limits);
+                    self.state = HttpState::Chunks {
+                        deadline_ms,
+                        request,
+                        decoder,
+                        bytes_max: body_bytes,
+                        expects_continue,
+                    };
+                    return self.poll_chunks(now_ms);
                 }
 
                 // Refusing by the announced length spares reading the body, and a client that waits for
@@ -467,16 +487,20 @@ impl HttpConnection {
         self.unfinished_body(is_late).or_else(|| is_waiting.then_some(HttpEvent::Continue))
     }
 
-    fn poll_chunks(&mut self, now_ms: u64, limits: &FrontLimits) -> Option<HttpEvent> {
-        let HttpState::Chunks { deadline_ms, request, decoder, expects_continue } = &mut self.state
+    fn poll_chunks(&mut self, now_ms: u64) -> Option<HttpEvent> {
+        let HttpState::Chunks { deadline_ms, request, decoder, bytes_max, expects_continue } =
+            &mut self.state
         else {
             return None;
         };
-        if let Err(refusal) =
-            decoder.decode(&mut self.buffer, &mut request.body, limits.body_bytes_max)
-        {
+
+        // Of a job's report only the end is kept, so it needs no limit.
+        let is_report = request.target.starts_with(crate::routes::JOB_REPORT_PATH);
+        let refused_from = if is_report { usize::MAX } else { *bytes_max };
+        if let Err(refusal) = decoder.decode(&mut self.buffer, &mut request.body, refused_from) {
             return Some(self.refuse(refusal.status, &refusal.why));
         }
+        request.body.drain(..request.body.len().saturating_sub(*bytes_max));
 
         if *decoder == ChunkDecoder::Done {
             let keep_alive = request.keep_alive;

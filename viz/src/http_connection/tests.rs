@@ -109,6 +109,8 @@ fn log_requests_and_their_fate() {
     for (request, headers, body, wanted) in [
         ("POST /v1/logs", chunked, next, "POST /v1/logs 3, GET / 0"),
         ("POST /v1/logs", &format!("{chunked}Expect: 100-continue\r\n"), "", "100"),
+        ("POST /api/v1/query", chunked, next, "POST /api/v1/query 3, GET / 0"),
+        ("POST /api/v2/silences", chunked, "1000001\r\n", "413"),
         ("POST /v1/logs", chunked, "1000001\r\n", "413"),
         ("POST /v1/logs", &format!("{chunked}Content-Length: 3\r\n"), next, "411"),
         ("POST /v1/logs", "Transfer-Encoding: gzip, chunked\r\n", next, "411"),
@@ -157,7 +159,7 @@ fn requests_and_their_fate() {
         ("PUT / HTTP/1.1\r\nHost: localhost\r\n\r\n", "405"),
         ("\x16\x03\x01", "400"),
         ("POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 3\r\n\r\nabc", "POST / 3"),
-        ("POST / HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n", "411"),
+        ("POST / HTTP/1.0\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n", "411"),
         ("POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 16777217\r\n\r\n", "413"),
         ("POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2000000\r\n\r\n", "503"),
         (

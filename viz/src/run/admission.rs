@@ -52,8 +52,8 @@ impl EventLoop {
             // An open listener honours the scope of a key too.
             RequestHead::Upgrade { .. } => origin.asks_sign_in || has_credentials,
             // A large body without credentials is checked for the sake of the broker's own refusal.
-            RequestHead::Request { body_bytes, .. } => {
-                client.is_stranger && (has_credentials || STRANGER_BODY_BYTES_MAX < *body_bytes)
+            RequestHead::Request { .. } => {
+                client.is_stranger && (has_credentials || !may_be_small(head))
             }
         };
 
@@ -112,9 +112,7 @@ impl EventLoop {
 
         let is_admitted = match (head, &verdict) {
             // A stranger's small request goes on: it may be for a page, or a sign-in.
-            (RequestHead::Request { body_bytes, .. }, _) => {
-                !client.is_stranger || *body_bytes <= STRANGER_BODY_BYTES_MAX
-            }
+            (RequestHead::Request { .. }, _) => !client.is_stranger || may_be_small(head),
             (RequestHead::Upgrade { .. }, GrantVerdict::Reader(_)) => true,
             (RequestHead::Upgrade { .. }, GrantVerdict::Unknown) => !self.access.asks_sign_in,
             (RequestHead::Upgrade { .. }, _) => false,
@@ -147,6 +145,9 @@ impl EventLoop {
 
         let Some(Some(client)) = self.clients.get_mut(slot) else { return };
         client.is_sender = pool.is_for_writes() && !client.is_stranger;
+        if client.is_stranger {
+            client.http.limit_chunks(STRANGER_BODY_BYTES_MAX);
+        }
         if let Some(event) = client.http.release(now, &self.config.front, room) {
             self.on_http_event(slot, event, now);
         }
@@ -155,7 +156,9 @@ impl EventLoop {
     /// Refuses a chunked body that has used up the memory budget. Returns whether it has.
     pub(super) fn limit_chunked_body(&mut self, slot: usize, now: u64) -> bool {
         self.recount(slot);
-        let is_full = self.body_room(WorkerPool::LogPushes) == 0;
+        let is_sender = matches!(self.clients.get(slot), Some(Some(client)) if client.is_sender);
+        let pool = if is_sender { WorkerPool::LogPushes } else { WorkerPool::Members };
+        let is_full = self.body_room(pool) == 0;
         if is_full {
             let why = "too many concurrent large requests; retry later".to_owned();
             self.refuse(slot, &HttpRefusal { status: 503, why }, now);
@@ -232,6 +235,13 @@ impl EventLoop {
         self.requests.cancel(slot);
         self.drive_client(slot);
     }
+}
+
+/// Returns whether a stranger may send this request. A chunked one is cut off later, unless it is a push.
+fn may_be_small(head: &RequestHead) -> bool {
+    let RequestHead::Request { request, body_bytes, is_chunked, .. } = head else { return false };
+    *body_bytes <= STRANGER_BODY_BYTES_MAX
+        || *is_chunked && !WorkerPool::of_member(request).is_for_writes()
 }
 
 /// Enough for the form with the longest name and password, every byte of them escaped.

@@ -13,7 +13,7 @@
 #![deny(clippy::indexing_slicing)]
 
 use super::{PREFIX_BYTES, TAG_PACKED_SCHEMA, prefix};
-use crate::limits::{LABELS_MAX, MESSAGE_BYTES_MAX, SECTION_COLUMNS_MAX};
+use crate::limits::{MESSAGE_BYTES_MAX, SECTION_COLUMNS_MAX, SERIES_LABELS_MAX};
 use crate::logs::varint;
 use crate::schema::{Column, ColumnKind, Labels, Schema};
 use bytes::Bytes;
@@ -123,7 +123,7 @@ impl Unpacker<'_> {
     fn take_labels(&mut self, before: Option<&Column>) -> Option<Labels> {
         let mut pairs = Vec::new();
         match self.take_count()?.checked_sub(1) {
-            Some(count) if LABELS_MAX < count => return None,
+            Some(count) if SERIES_LABELS_MAX < count => return None,
             Some(count) => {
                 for _ in 0..count {
                     pairs.push((self.take_text()?, self.take_text()?));

@@ -19,7 +19,7 @@ use strobe_formats::remote_write::{
     METRIC_NAME, RefusalReason, TimeBounds, WriteBodyError, WriteTally, WrittenSeries, decompress,
     read_series,
 };
-use strobe_wire::limits::{TIME_AHEAD_MAX_MS, TIME_BEHIND_MAX_MS};
+use strobe_wire::limits::{LABELS_MAX, TIME_AHEAD_MAX_MS, TIME_BEHIND_MAX_MS};
 use strobe_wire::schema::Labels;
 
 /// The series received by remote-write, spread over several tables.
@@ -92,6 +92,11 @@ impl RemoteWriteInput {
         // Decode everything first: nothing of a malformed message may be stored.
         let mut all = Vec::new();
         read_series(message, &mut tally, |series| all.push(series))?;
+        for series in all.extract_if(.., |series| series.labels.len() > LABELS_MAX) {
+            let reason = RefusalReason::TooManyLabels;
+            tally.revoke(reason, series.samples.len() as u64, || series.describe());
+            tally.explain(reason, format!("with more than {LABELS_MAX} labels"));
+        }
 
         // A row has one time and belongs to one table, so group the samples by both.
         let mut rows: BTreeMap<(usize, i64), Vec<(&WrittenSeries<'_>, f64)>> = BTreeMap::new();

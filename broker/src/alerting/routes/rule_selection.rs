@@ -36,6 +36,10 @@ impl<'a> RuleSelection<'a> {
 
         // Every matcher is tried on every rule, so all selectors share one limit.
         let (mut selectors, mut matcher_count) = (Vec::new(), 0);
+        let all = Vec::from_iter(form.all("match[]")).join(" ");
+        if let Some(why) = strobe_promql::query_pattern_excess(&all) {
+            return Err(ServiceError::invalid(why));
+        }
         for text in form.all("match[]") {
             let matchers = strobe_promql::selector(text).map_err(ServiceError::invalid)?;
             matcher_count += matchers.len();

@@ -8,12 +8,13 @@ use super::credentials::Destination;
 use super::failure::ProbeError;
 use super::trust::SiteVerifier;
 use crate::http::client::{ConnectionTrace, HttpRoute, TracedConnection, parse_url};
+use crate::http::pushed_body::has_zlib_header;
 use crate::settings::check_spec::bare_host;
 use crate::system::clock::{monotonic, wall_ms};
 use crate::system::threads::lock;
-use flate2::read::MultiGzDecoder;
+use flate2::read::{DeflateDecoder, MultiGzDecoder, ZlibDecoder};
 use percent_encoding::{CONTROLS, percent_encode};
-use std::io::Read;
+use std::io::{self, Read};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex};
 use ureq::http::{Request, Response, Version};
@@ -251,6 +252,25 @@ fn from_latin1(bytes: &[u8]) -> String {
     bytes.iter().copied().map(char::from).collect()
 }
 
+fn decompressed(mut body: impl Read + 'static, encoding: &[u8]) -> io::Result<Box<dyn Read>> {
+    Ok(match encoding {
+        b"gzip" | b"x-gzip" => Box::new(MultiGzDecoder::new(body)),
+        b"deflate" => {
+            // HTTP means zlib by this name, and some servers mean raw DEFLATE.
+            let mut start = Vec::new();
+            body.by_ref().take(2).read_to_end(&mut start)?;
+            let is_zlib = has_zlib_header(&start);
+            let body = io::Cursor::new(start).chain(body);
+            if is_zlib {
+                Box::new(ZlibDecoder::new(body))
+            } else {
+                Box::new(DeflateDecoder::new(body))
+            }
+        }
+        _ => Box::new(body),
+    })
+}
+
 /// Reads the body to its end, in constant memory: a page that breaks off is not up.
 fn read_body(attempt: &mut ProbeAttempt<'_>, response: Response<Body>) -> Result<(), ProbeError> {
     const DOING: &str = "reading the body";
@@ -260,11 +280,10 @@ fn read_body(attempt: &mut ProbeAttempt<'_>, response: Response<Body>) -> Result
 
     // Compression is not asked for, but object stores send a file as it was uploaded.
     let encoding = response.headers().get("content-encoding");
-    let is_gzip = encoding.is_some_and(|name| name.as_bytes().eq_ignore_ascii_case(b"gzip"));
-    let mut reader: Box<dyn Read> = match response.into_body().into_reader() {
-        compressed if is_gzip && !has_text => Box::new(MultiGzDecoder::new(compressed)),
-        plain => Box::new(plain),
-    };
+    let encoding = encoding.filter(|_| !has_text).map(|name| name.as_bytes().to_ascii_lowercase());
+    let mut reader =
+        decompressed(response.into_body().into_reader(), &encoding.unwrap_or_default())
+            .map_err(|why| ProbeError::from_client(why.into(), DOING))?;
     let mut buffer = vec![0; text.len() + READ_BYTES];
     let mut kept_bytes = 0;
     let mut body_bytes = 0;

@@ -80,7 +80,15 @@ fn parse_link(text: &str) -> Result<String, ServiceError> {
             && !rest.starts_with(|letter: char| letter.is_ascii_digit())
     });
     let is_path = typed.starts_with('/') && !typed.starts_with("//");
-    let whole = if has_scheme || is_path { typed.to_owned() } else { format!("https://{typed}") };
+
+    // A mail address, or a URL that lacks its colon, would pass for a host.
+    let server = typed.split('/').next().unwrap_or_default();
+    let is_mistyped = server.contains('@') || ["http", "https"].contains(&server);
+    let whole = if has_scheme || is_path || is_mistyped {
+        typed.to_owned()
+    } else {
+        format!("https://{typed}")
+    };
 
     // Other schemes, such as `javascript:`, would act in the reader's browser.
     let url = Url::parse(&whole).ok().filter(|url| matches!(url.scheme(), "http" | "https"));

@@ -7,6 +7,7 @@ use super::proxy::{ProxyProtocol, ProxyServer, bare_host, is_https, port_of};
 use super::race::RacedTransport;
 use super::tracing::{TlsFacts, TracedConnection};
 use super::tunnel;
+use super::unix_socket::UnixTransport;
 use crate::system::clock::{elapsed_ms, monotonic};
 use crate::system::threads::lock;
 use rustls::client::Resumption;
@@ -14,6 +15,7 @@ use rustls::{ClientConfig, ClientConnection, StreamOwned};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use std::io::{self, Read, Write};
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
@@ -38,6 +40,8 @@ pub(crate) struct HttpRoute {
     /// Set once the request can be sent. Until then it has certainly not arrived.
     pub(crate) is_connected: Arc<AtomicBool>,
     traced: Option<TracedConnection>,
+    /// Takes the place of the server's address.
+    socket: Option<PathBuf>,
 }
 
 /// Whom the client trusts, and how it identifies itself.
@@ -89,7 +93,11 @@ struct ForwardingTransport {
 
 impl HttpRoute {
     pub(crate) fn new(proxy: Option<ProxyServer>, tls: Option<TlsSettings>) -> Self {
-        Self { proxy, tls, is_connected: Arc::default(), traced: None }
+        Self { proxy, tls, is_connected: Arc::default(), traced: None, socket: None }
+    }
+
+    pub(crate) fn of_socket(path: PathBuf) -> Self {
+        Self { socket: Some(path), ..Self::new(None, None) }
     }
 
     pub(crate) fn traced(self, traced: TracedConnection) -> Self {
@@ -170,6 +178,9 @@ impl Connector for HttpRoute {
         details: &ConnectionDetails<'_>,
         _: Option<()>,
     ) -> Result<Option<Self::Out>, Error> {
+        if let Some(path) = &self.socket {
+            return Ok(Some(Box::new(UnixTransport::open(path, details)?)));
+        }
         let pending = PendingConnection { details, started_at: monotonic() };
         let mut transport = match &self.proxy {
             Some(proxy) => {

@@ -119,14 +119,14 @@ impl Transport for RacedTransport {
     }
 }
 
-fn socket_timeout(timeout: NextTimeout) -> Result<Option<Duration>, Error> {
+pub(super) fn socket_timeout(timeout: NextTimeout) -> Result<Option<Duration>, Error> {
     match *timeout.after {
         Duration::ZERO => Err(Error::Timeout(timeout.reason)),
         left => Ok((!timeout.after.is_not_happening()).then_some(left)),
     }
 }
 
-fn client_error(error: io::Error, timeout: NextTimeout) -> Error {
+pub(super) fn client_error(error: io::Error, timeout: NextTimeout) -> Error {
     match error.kind() {
         ErrorKind::TimedOut | ErrorKind::WouldBlock => Error::Timeout(timeout.reason),
         _ => Error::Io(error),

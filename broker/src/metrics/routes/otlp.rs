@@ -12,11 +12,14 @@ use crate::metrics::remote_write::{
     EXPANDED_BYTES_MAX, WriteTally, expanded_bytes_max, time_bounds,
 };
 use crate::metrics::series_intake::WriteOrigin;
+use crate::metrics::unnamed_processes::RequestProcesses;
 use crate::metrics::write_service::{WriteService, join_responses};
 use crate::system::clock::wall_ms;
 use crate::system::request_memory::REQUEST_MEMORY;
+use crate::system::threads::lock;
 use serde_json::json;
 use std::cell::{Cell, RefCell};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use strobe_formats::log_push::PushError;
 use strobe_formats::log_push::otlp::{partial_success, status};
@@ -25,7 +28,7 @@ use strobe_formats::otlp_metrics::{
 };
 use strobe_formats::remote_write::builder::MessageBuilder;
 use strobe_promql::NAME;
-use strobe_wire::message::ApiResponse;
+use strobe_wire::message::{ApiRequest, ApiResponse};
 
 struct RejectedPoints {
     count: u64,
@@ -65,22 +68,23 @@ pub(super) fn receive(call: &ServiceCall<'_, MetricServices>) -> Result<ApiRespo
 }
 
 fn store(call: &ServiceCall<'_, MetricServices>) -> Result<Option<RejectedPoints>, ApiResponse> {
-    let MetricServices { writes, promoted_attributes, .. } = call.services;
-    if !is_json(call.request)
-        && !call.request.content_type.to_ascii_lowercase().contains("protobuf")
-    {
-        return Err(text_with_status(
-            415,
-            "Content-Type must be application/x-protobuf or application/json",
-        ));
-    }
+    let MetricServices { writes, queries, promoted_attributes, .. } = call.services;
+    check_content_type(call.request)?;
 
     let mut memory = REQUEST_MEMORY.lease();
     let body = decompress(call.request, &mut memory)?;
     let request = OtlpRequest { body: &body, is_json: is_json(call.request) };
     let origin = origin_of(call.requester);
+    let translation = Arc::clone(&lock(&writes.otlp_translation));
+    let query = |text: &str, at_ms| {
+        queries
+            .run_for(call, |query| query.engine.instant(text, at_ms, query.limits, query.deadline))
+    };
+    let processes = RequestProcesses::new(&writes.unnamed_processes, &query);
     let policy = OtlpPolicy {
         promoted: promoted_attributes,
+        translation: &translation,
+        is_colliding: &|process| processes.is_colliding(process),
         may_write: &|metric, labels| {
             origin.scope.allows(|name| {
                 if name == NAME { Some(metric) } else { labels.get(name).map(String::as_str) }
@@ -137,6 +141,13 @@ fn store(call: &ServiceCall<'_, MetricServices>) -> Result<Option<RejectedPoints
         .chain(refusal)
         .reduce(|first, second| format!("{first}; {second}"));
     Ok(why.map(|why| RejectedPoints { count, why }))
+}
+
+fn check_content_type(request: &ApiRequest) -> Result<(), ApiResponse> {
+    if is_json(request) || request.content_type.to_ascii_lowercase().contains("protobuf") {
+        return Ok(());
+    }
+    Err(text_with_status(415, "Content-Type must be application/x-protobuf or application/json"))
 }
 
 impl OtlpRequest<'_> {

@@ -9,7 +9,8 @@ use crate::http::query_error::ApiError;
 use crate::http::time;
 use crate::metrics::routes::store_handler::QueryCall;
 use strobe_promql::{
-    Deadline, QueryError, QueryLimits, QueryOutput, RawSeries, prettify, regroup_histograms,
+    Deadline, QueryEngine, QueryLimits, QueryOutput, RawSeries, prettify, regroup_histograms,
+    regroup_histograms_in_order,
 };
 use strobe_store::TimeRange;
 use strobe_wire::message::ApiResponse;
@@ -18,22 +19,17 @@ pub(crate) const INSTANT_PARAMS: &[RouteParam] = &[
     QUERY,
     RouteParam::text("time", "Unix seconds or RFC 3339. Default: now."),
     TIMEOUT,
+    LOOKBACK,
     LIMIT,
     COUNT_SAMPLES,
 ];
 
 pub(crate) fn instant(call: &QueryCall<'_>) -> Result<ApiResponse, ApiError> {
     let QueryCall { query, form, .. } = call;
-    refuse_unsupported(form)?;
     let (deadline, limit) = (deadline(call)?, ResultLimit::of(form)?);
     let at_ms = time::optional_time(form, "time")?.unwrap_or(query.now_ms);
 
-    let output = query.engine.returning_histograms().instant(
-        form.required("query")?,
-        at_ms,
-        query.limits,
-        deadline,
-    )?;
+    let output = engine(call)?.instant(form.required("query")?, at_ms, query.limits, deadline)?;
     respond(call, output, limit)
 }
 
@@ -44,6 +40,7 @@ pub(crate) const RANGE_PARAMS: &[RouteParam] = &[
     RouteParam::text("step", "The resolution step: seconds, or a duration such as `1h30m`.")
         .required(),
     TIMEOUT,
+    LOOKBACK,
     LIMIT,
     COUNT_SAMPLES,
     RouteParam::text("nocache", "With `1`, every step is computed, and the result is not cached."),
@@ -51,7 +48,6 @@ pub(crate) const RANGE_PARAMS: &[RouteParam] = &[
 
 pub(crate) fn range(call: &QueryCall<'_>) -> Result<ApiResponse, ApiError> {
     let QueryCall { query, form, .. } = call;
-    refuse_unsupported(form)?;
     let (deadline, limit) = (deadline(call)?, ResultLimit::of(form)?);
     let start_ms = time::parse_time("start", form.required("start")?)?;
     let end_ms = time::parse_time("end", form.required("end")?)?;
@@ -60,7 +56,7 @@ pub(crate) fn range(call: &QueryCall<'_>) -> Result<ApiResponse, ApiError> {
     // The engine checks the range and the step against each other and against the limits.
     let (promql, range) = (form.required("query")?, TimeRange { start_ms, end_ms });
     let is_cached = !counts_samples(form) && !form.has_flag("nocache");
-    let engine = query.engine.returning_histograms().with_result_cache(is_cached);
+    let engine = engine(call)?.with_result_cache(is_cached);
     let output = engine.range(promql, range, step_ms, query.limits, deadline)?;
     respond(call, output, limit)
 }
@@ -87,7 +83,12 @@ fn respond(
     let mut runs = None;
     let found_count;
     let mut body;
-    if call.query.engine.has_returned_histograms() {
+    let has_histograms = call.query.engine.has_returned_histograms();
+    if has_histograms && matches!(output, QueryOutput::Vector(_)) {
+        let all = regroup_histograms_in_order(take_series(&mut output));
+        found_count = all.len();
+        body = json::histograms(&output, all.into_iter().take(limit.count_max), bytes_max);
+    } else if has_histograms {
         let all = regroup_histograms(take_series(&mut output));
         found_count = all.len();
         body = json::histograms(&output, all.take(limit.count_max), bytes_max);
@@ -148,14 +149,22 @@ fn deadline<'a>(call: &QueryCall<'a>) -> Result<Deadline<'a>, ApiError> {
     Ok(call.query.deadline.within(ms))
 }
 
-fn refuse_unsupported(form: &FormParams) -> Result<(), ApiError> {
-    // Other unknown parameters are ignored, but this one would change the numbers.
-    match form.optional("lookback_delta") {
-        Some(_) => Err(QueryError::Unsupported("the parameter lookback_delta".to_owned()).into()),
-        None => Ok(()),
-    }
+/// Returns the query's engine, which may return histograms and has the request's lookback.
+fn engine(call: &QueryCall<'_>) -> Result<QueryEngine, ApiError> {
+    let text = call.form.optional("lookback_delta");
+    let asked_ms = text.map(|text| time::parse_duration("lookback_delta", text)).transpose()?;
+
+    // As in Prometheus, what is not positive stands for the default.
+    let lookback_ms = asked_ms.filter(|ms| *ms > 0).map(|ms| ms.min(LOOKBACK_MS_MAX));
+    Ok(call.query.engine.returning_histograms().with_lookback(lookback_ms))
 }
 
+/// A century. It keeps sums of times far from overflowing.
+const LOOKBACK_MS_MAX: i64 = 36_500 * 86_400_000;
+const LOOKBACK: RouteParam = RouteParam::text(
+    "lookback_delta",
+    "How far an instant selector looks back for a sample: seconds, or a duration. Default: `5m`.",
+);
 /// About 8 MB of JSON.
 const UNPACKED_POINTS_MAX: usize = 250_000;
 const QUERY: RouteParam = RouteParam::text("query", "The PromQL expression.").required();

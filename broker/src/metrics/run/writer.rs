@@ -23,7 +23,7 @@ pub(crate) struct WriterReports {
     pub(crate) commit_period: Arc<Mutex<Range<Instant>>>,
 }
 
-/// Starts both threads, which end after [`WriteCommand::Stop`].
+/// Starts the writer and the sealer, which end after [`WriteCommand::Stop`], and indexes the names that are stored.
 pub(crate) fn start(
     parts: &BrokerParts,
     mut store_writer: StoreWriter,
@@ -33,6 +33,8 @@ pub(crate) fn start(
     store_writer.set_helpers(start_helpers(&parts.config.settings, "strobe-head")?);
     let worker = store_writer.maintenance_worker();
     parts.threads.spawn("strobe-seal", move || while worker.work() {})?;
+    let (store, stopping) = (parts.store.clone(), parts.threads.stop_flag());
+    parts.threads.spawn("strobe-index", move || store.index_ended_series(|| !stopping.is_set()))?;
 
     let (registry, commit_every) =
         (parts.registry.clone(), Duration::from_millis(parts.config.commit_ms));

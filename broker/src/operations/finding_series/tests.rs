@@ -79,6 +79,7 @@ fn every_finding_that_a_default_rule_reads_is_raised_by_its_cause() {
         maintenance_failure: Some("full".to_owned()),
         archive_trouble: Some("down".to_owned()),
         forwarding_troubles: vec!["behind".to_owned()],
+        discovery_troubles: vec!["refused".to_owned()],
         copy: Some(CopyStatus {
             lag_s: 60,
             problem: Some("full".to_owned()),

@@ -140,7 +140,7 @@ fn s3_options(settings: &Settings) -> Result<S3Options, SettingsError> {
     })
 }
 
-fn connect(server: Option<&Uri>) -> Result<Agent, String> {
+pub(crate) fn connect(server: Option<&Uri>) -> Result<Agent, String> {
     let proxy = server
         .map_or(Ok(None), |uri| ProxyRules::from_environment().proxy_for(uri))
         .map_err(|why| why.to_string())?;

@@ -51,6 +51,12 @@ use std::collections::BTreeSet;
 #[doc(hidden)]
 pub use crate::deprecated::names::in_kinds::*;
 
+/// Series with more than 64 labels, which an older broker cannot read. They stop no broker, so one that is down is not
+/// waited for.
+#[doc(hidden)]
+pub const WIDE_SERIES: ClusterFeature =
+    ClusterFeature { name: "series with over 64 labels", is_in_use: |_| true };
+
 /// Every kind, in the order of their numbers.
 const KINDS: &[AgreedKind] = &[
     members::ENTRY,
@@ -157,6 +163,7 @@ pub fn feature_names() -> BTreeSet<String> {
         documents::RULE_EPISODES,
         tokens::CLAIMS,
         targets::SITE_CHECKS,
+        WIDE_SERIES,
     ];
     let features = KINDS.iter().filter_map(|kind| kind.feature).chain(without_kind);
     features.map(|feature| feature.name().to_owned()).collect()

@@ -8,6 +8,7 @@ mod points;
 mod spans;
 #[cfg(test)]
 mod tests;
+mod translation;
 
 use crate::log_push::PushError;
 use crate::log_push::json_object::JsonObject;
@@ -17,14 +18,15 @@ use crate::protobuf::MessageFields;
 use crate::remote_write::builder::{ExpansionError, MessageBuilder};
 use crate::remote_write::{METRIC_NAME, RefusalReason, TimeBounds, WrittenLabel, WrittenSample};
 use collisions::{CollisionTable, PointTrace, SAME_TIME, hash_numbers, hash_texts};
-use names::{labels_of, metric_name, unit_name};
+use names::unit_name;
 use points::{KINDS, NO_RECORDED_VALUE, PointKind, PointSample, PointValues};
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
-use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, LABELS_MAX};
+use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, SERIES_LABELS_MAX};
 
 pub use collisions::{LastPoints, PointClaim};
 pub use spans::count_spans;
+pub use translation::OtlpTranslation;
 
 /// What a receiver accepts.
 #[derive(Clone, Copy)]
@@ -32,6 +34,9 @@ pub struct OtlpPolicy<'a> {
     pub times: TimeBounds,
     /// The resource attributes that become labels of every series.
     pub promoted: &'a [String],
+    pub translation: &'a OtlpTranslation,
+    /// Whether a process shares its series with another that is running. It then gets its name as `instance`.
+    pub is_colliding: &'a dyn Fn(&UnnamedProcess<'_>) -> bool,
     pub expanded_bytes_max: usize,
     /// The entries of the claims that have failed, in ascending order. Their points are rejected.
     pub collided: &'a [u64],
@@ -42,6 +47,19 @@ pub struct OtlpPolicy<'a> {
     pub drain: &'a dyn Fn(&mut OtlpMetrics) -> Result<(), PushError>,
     /// It is called once for each metric of which the sender may write a point.
     pub describe: &'a dyn Fn(MetricDescription<'_>),
+}
+
+/// A sender without `service.instance.id`, at its first point that is no delta. Deltas of several senders add up.
+#[derive(Debug)]
+pub struct UnnamedProcess<'a> {
+    pub job: &'a str,
+    /// See [`process_name`].
+    pub name: &'a str,
+    /// Another process has other series if it differs in one of these labels.
+    pub promoted: &'a BTreeMap<String, String>,
+    /// When it began to count, or `at_ms` if it does not say.
+    pub start_ms: i64,
+    pub at_ms: i64,
 }
 
 /// What a sender says about a metric, in Prometheus' terms.
@@ -61,6 +79,8 @@ impl OtlpPolicy<'_> {
         Self {
             times,
             promoted: &[],
+            translation: &translation::USUAL,
+            is_colliding: &|_| false,
             expanded_bytes_max,
             collided: &[],
             may_write: &|_, _| true,
@@ -98,6 +118,12 @@ struct ResourceReader<'a> {
     /// `job` and `instance`, which replace a point's own.
     identity: BTreeMap<String, String>,
     promoted: BTreeMap<String, String>,
+    /// The labels `otel_scope_*` of the scope that is being read.
+    scope_labels: BTreeMap<String, String>,
+    /// The process' name, until it is known whether that has to be its `instance`.
+    undecided_name: Option<String>,
+    /// The `instance` of all but its deltas, if it collides.
+    own_instance: Option<String>,
     point_times: BTreeSet<i64>,
     /// Of all its attributes.
     hash: u64,
@@ -150,19 +176,26 @@ fn decode(request: &OtlpMessage<'_>, policy: OtlpPolicy<'_>) -> Result<OtlpMetri
     let mut collisions = CollisionTable::default();
     request.each(1, "resourceMetrics", |resource| {
         let mut attributes = resource.message(1, "resource")?.attributes(1)?;
-        let promoted = policy
-            .promoted
-            .iter()
-            .filter_map(|key| Some((key.clone(), attributes.get(key)?.clone())));
-        let promoted = labels_of(promoted.collect())?;
+        let mut promoted = attributes.clone();
+        promoted.retain(|key, _| policy.promoted.contains(key) || policy.translation.promotes(key));
+        let promoted = policy.translation.labels_of(promoted)?;
         let hash = hash_pairs(0, &attributes);
         collisions.begin_resource();
-        let identity = take_identity(&mut attributes);
+        let mut others = attributes.clone();
+        let identity = take_identity(&mut others);
+        if !policy.translation.keeps_identity || others.is_empty() {
+            attributes = others;
+        }
+        let is_unnamed = identity.contains_key("job") && !identity.contains_key("instance");
+        let name = is_unnamed.then(|| process_name(|key| attributes.get(key).map_or("", |it| it)));
         let mut reader = ResourceReader {
             policy,
             out: &mut out,
             identity,
             promoted,
+            scope_labels: BTreeMap::new(),
+            undecided_name: name.filter(|name| !name.is_empty()),
+            own_instance: None,
             point_times: BTreeSet::new(),
             hash,
             collisions: &mut collisions,
@@ -180,6 +213,22 @@ fn decode(request: &OtlpMessage<'_>, policy: OtlpPolicy<'_>) -> Result<OtlpMetri
         out.note(added, "target_info").map(drop)
     })?;
     Ok(out)
+}
+
+/// Returns what tells a process from others, such as `web-1:4711`, or nothing. `attribute` may know the attributes by
+/// their own names or by those of `target_info`'s labels.
+pub fn process_name<'a>(attribute: impl Fn(&str) -> &'a str) -> String {
+    let value = |key: &str| match attribute(key) {
+        "" => attribute(&key.replace('.', "_")),
+        value => value,
+    };
+    let container = value("container.id");
+    let container = container.get(..SHORT_CONTAINER_ID_BYTES).unwrap_or(container);
+    let mut parts =
+        vec![value("host.name"), value("k8s.pod.name"), container, value("process.pid")];
+    parts.retain(|part| !part.is_empty());
+    parts.dedup();
+    parts.join(":")
 }
 
 fn take_identity(attributes: &mut BTreeMap<String, String>) -> BTreeMap<String, String> {
@@ -218,8 +267,19 @@ impl ResourceReader<'_> {
         scope_name: &str,
     ) -> Result<(), PushError> {
         let scope = scope_metrics.message(1, scope_name)?;
-        let hash = hash_texts(0, [&scope.text(1, "name")?, &scope.text(2, "version")?]);
-        let hash = hash_pairs(hash, &scope.attributes(3)?);
+        let (name, version) = (scope.text(1, "name")?, scope.text(2, "version")?);
+        let attributes = scope.attributes(3)?;
+        let hash = hash_pairs(hash_texts(0, [&name, &version]), &attributes);
+
+        self.scope_labels.clear();
+        if self.policy.translation.promotes_scope && !name.is_empty() {
+            let url = scope_metrics.text(3, "schemaUrl")?;
+            let own = [("name", name), ("version", version), ("schema_url", url)];
+            let own = own.map(|(key, value)| (key.to_owned(), value));
+            let all = attributes.into_iter().chain(own);
+            let all = all.map(|(key, value)| (format!("otel_scope_{key}"), value));
+            self.scope_labels = self.policy.translation.labels_of(all.collect())?;
+        }
         scope_metrics.each(2, "metrics", |metric| self.metric(metric, hash))
     }
 
@@ -267,7 +327,7 @@ impl ResourceReader<'_> {
                 same => same,
             };
             let head = MetricHead {
-                name: metric_name(&name, &unit, suffix),
+                name: self.policy.translation.metric_name(&name, &unit, suffix),
                 kind,
                 temporality,
                 hash,
@@ -294,7 +354,7 @@ impl ResourceReader<'_> {
         let [start_ms, at_ms] = times_ns.map(|ns| (ns / 1_000_000).cast_signed());
         let attributes = point.attributes(head.kind.attributes_number)?;
         let instrument = hash_pairs(head.hash, &attributes);
-        let mut labels = labels_of(attributes)?;
+        let mut labels = self.policy.translation.labels_of(attributes)?;
         let fault = match self.policy.times.fault(at_ms) {
             Some(reason) => Some(format!("its time is {}", reason.explain(self.policy.times))),
             None if head.name.is_empty() => {
@@ -320,7 +380,11 @@ impl ResourceReader<'_> {
         for (name, value) in &self.promoted {
             labels.entry(name.clone()).or_insert_with(|| value.clone());
         }
+        labels.extend(self.scope_labels.clone());
         labels.extend(self.identity.clone());
+        if head.temporality != DELTA && !labels.contains_key("instance") {
+            labels.extend(self.instance(start_ms, at_ms).map(|name| ("instance".to_owned(), name)));
+        }
         labels.insert(METRIC_NAME.to_owned(), head.name.clone());
         self.check_limits(&labels, &values)?;
 
@@ -358,6 +422,21 @@ impl ResourceReader<'_> {
         Ok(add_point(out, labels, values, start, at_ms)?)
     }
 
+    /// Returns the `instance` that a process without one needs.
+    fn instance(&mut self, start_ms: i64, at_ms: i64) -> Option<String> {
+        if let Some(name) = self.undecided_name.take() {
+            let process = UnnamedProcess {
+                job: &self.identity["job"],
+                name: &name,
+                promoted: &self.promoted,
+                start_ms: if (1..at_ms).contains(&start_ms) { start_ms } else { at_ms },
+                at_ms,
+            };
+            self.own_instance = (self.policy.is_colliding)(&process).then_some(name);
+        }
+        self.own_instance.clone()
+    }
+
     fn check_collisions(
         &mut self,
         labels: &BTreeMap<String, String>,
@@ -391,7 +470,7 @@ impl ResourceReader<'_> {
         values: &PointValues,
     ) -> Result<(), PushError> {
         let is_one_series = matches!(values, PointValues::Floats(all) if all.len() == 1);
-        let reason = if labels.len() + usize::from(!is_one_series) > LABELS_MAX {
+        let reason = if labels.len() + usize::from(!is_one_series) > SERIES_LABELS_MAX {
             RefusalReason::TooManyLabels
         } else if labels.iter().any(|(name, value)| {
             name.len() > LABEL_NAME_BYTES_MAX || value.len() > LABEL_VALUE_BYTES_MAX
@@ -409,8 +488,9 @@ impl ResourceReader<'_> {
         if attributes.is_empty() || self.identity.is_empty() || self.point_times.is_empty() {
             return Ok(());
         }
-        let mut labels = labels_of(attributes)?;
+        let mut labels = self.policy.translation.labels_of(attributes)?;
         labels.extend(self.identity);
+        labels.extend(self.own_instance.map(|name| ("instance".to_owned(), name)));
         labels.insert(METRIC_NAME.to_owned(), "target_info".to_owned());
 
         // It has to be within the lookback of every point.
@@ -502,6 +582,8 @@ fn bound_text(bound: f64) -> String {
 }
 
 const REMOVED_KINDS: [(u64, &str); 3] = [(4, "intGauge"), (6, "intSum"), (8, "intHistogram")];
+/// As Docker shows it, and as it names the host within a container.
+const SHORT_CONTAINER_ID_BYTES: usize = 12;
 const DELTA: u64 = 1;
 const CUMULATIVE: u64 = 2;
 const INFO_INTERVAL_MS: i64 = 150_000;

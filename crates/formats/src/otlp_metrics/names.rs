@@ -1,7 +1,6 @@
-//! Prometheus' default translation of OpenTelemetry's names, `UnderscoreEscapingWithSuffixes`.
+//! Prometheus' translations of OpenTelemetry's names.
 
 use crate::log_push::PushError;
-use std::collections::BTreeMap;
 
 /// Returns the name with its unit, and with `suffix` last unless that is empty.
 pub(super) fn metric_name(name: &str, unit: &str, suffix: &str) -> String {
@@ -38,31 +37,56 @@ pub(super) fn unit_name(unit: &str) -> String {
     }
 }
 
-/// Translates attributes. The values of those that get the same name are joined by semicolons.
-pub(super) fn labels_of(
-    attributes: BTreeMap<String, String>,
-) -> Result<BTreeMap<String, String>, PushError> {
-    let mut labels: BTreeMap<String, String> = BTreeMap::new();
-    for (key, value) in attributes {
-        let name = key.replace(|it: char| !it.is_ascii_alphanumeric(), "_");
-        let prefix = match name.as_bytes() {
-            all if all.iter().all(|it| *it == b'_') => {
-                return Err(PushError::Malformed(format!(
-                    "the attribute \"{key:.64}\" has no ASCII letter or digit in its name"
-                )));
-            }
-            [b'0'..=b'9', ..] => "key_",
-            [b'_', second, ..] if *second != b'_' => "key",
-            _ => "",
-        };
-        let joined = labels.entry(format!("{prefix}{name}")).or_default();
-        if !joined.is_empty() {
-            joined.push(';');
+/// Returns the name with only the characters of Prometheus 2.
+pub(super) fn unsuffixed_name(name: &str) -> String {
+    let parts = name.split(|it: char| !it.is_ascii_alphanumeric() && !":_".contains(it));
+    let joined = Vec::from_iter(parts.filter(|part| !part.is_empty())).join("_");
+    if joined.starts_with(|it: char| it.is_ascii_digit()) { format!("_{joined}") } else { joined }
+}
+
+/// Like [`metric_name`], but the name keeps its characters.
+pub(super) fn unescaped_name(name: &str, unit: &str, suffix: &str) -> String {
+    let (main, per) = unit.split_once('/').unwrap_or((unit, ""));
+    let (main, per) = (spelled(main, UNITS), spelled(per, PER_UNITS));
+    let per = if per.is_empty() { per } else { format!("per_{per}") };
+
+    // An ending that the name has already is taken off with its delimiter, and put back in its place.
+    let mut stem = name;
+    for ending in [suffix, &per].into_iter().filter(|ending| !ending.is_empty()) {
+        let mut before = stem.strip_suffix(ending).unwrap_or_default().chars();
+        before.next_back();
+        if !before.as_str().is_empty() {
+            stem = before.as_str();
         }
-        *joined += &value;
     }
-    labels.retain(|_, value| !value.is_empty());
-    Ok(labels)
+    let main = if stem.ends_with(&main) { "" } else { &main };
+    Vec::from_iter([stem, main, &per, suffix].into_iter().filter(|part| !part.is_empty())).join("_")
+}
+
+pub(super) fn escaped_label(
+    key: &str,
+    prefixes_underscore: bool,
+    keeps_underscores: bool,
+) -> Result<String, PushError> {
+    let mut name = key.replace(|it: char| !it.is_ascii_alphanumeric(), "_");
+    if name.bytes().all(|it| it == b'_') {
+        return Err(PushError::Malformed(format!(
+            "the attribute \"{key:.64}\" has no ASCII letter or digit in its name"
+        )));
+    }
+    if !keeps_underscores {
+        let is_reserved = key.starts_with("__") && key.ends_with("__");
+        let mut previous = ' ';
+        name.retain(|next| std::mem::replace(&mut previous, next) != '_' || next != '_');
+        if is_reserved {
+            name = format!("_{name}_");
+        }
+    }
+    Ok(match name.as_bytes() {
+        [b'0'..=b'9', ..] => format!("key_{name}"),
+        [b'_', second, ..] if *second != b'_' && prefixes_underscore => format!("key{name}"),
+        _ => name,
+    })
 }
 
 fn words(text: &str) -> Vec<&str> {

@@ -2,7 +2,7 @@
 
 use super::builder::{ExpansionError, MessageBuilder};
 use crate::protobuf::{MalformedProtobuf, MessageFields, put_bytes};
-use strobe_wire::limits::{LABEL_VALUE_BYTES_MAX, LABELS_MAX};
+use strobe_wire::limits::{LABEL_VALUE_BYTES_MAX, SERIES_LABELS_MAX};
 use strobe_wire::logs::varint;
 
 /// A request as messages of version 1.0.
@@ -96,7 +96,7 @@ fn put_symbols(references: &[u64], symbols: &[&[u8]], out: &mut Vec<u8>) -> Opti
         .iter()
         .map(|pair| pair.map(symbol))
         .filter(|[_, value]| !value.is_some_and(<[u8]>::is_empty))
-        .take(LABELS_MAX + 1)
+        .take(SERIES_LABELS_MAX + 1)
     {
         label.clear();
         put_bytes(&mut label, 1, name?);

@@ -102,7 +102,7 @@ impl RefusalReason {
             Self::TooFarAhead => format!("more than {} ahead", span(times.ahead_max_ms)),
             Self::NativeHistogram => "native histograms, which are not stored".to_owned(),
             Self::NoMetricName => "without __name__".to_owned(),
-            Self::TooManyLabels => format!("with more than {} labels", max::LABELS_MAX),
+            Self::TooManyLabels => format!("with more than {} labels", max::SERIES_LABELS_MAX),
             Self::LongLabel => format!(
                 "with a label whose name is longer than {} or its value than {} bytes",
                 max::LABEL_NAME_BYTES_MAX,

@@ -45,7 +45,7 @@ fn read(message: &[u8]) -> (Vec<(String, usize)>, WriteTally) {
 #[test]
 fn a_series_that_cannot_be_stored_costs_itself_alone() {
     let (name, long) = (&b"__name__"[..], [b'x'; 5000]);
-    let numbers: Vec<String> = (0..LABELS_MAX).map(|number| format!("l{number}")).collect();
+    let numbers: Vec<String> = (0..SERIES_LABELS_MAX).map(|number| format!("l{number}")).collect();
     let mut many: Vec<LabelPair<'_>> =
         numbers.iter().map(|label| (label.as_bytes(), &b"1"[..])).collect();
     many.push((name, b"a"));

@@ -117,6 +117,7 @@ pub(crate) fn count_values(
     name: &str,
     vector: &Vector,
     modifier: Option<&LabelModifier>,
+    text: &dyn Fn(f64) -> String,
     meter: &WorkMeter<'_>,
 ) -> Result<Vector, QueryError> {
     let mut indices: HashMap<SeriesLabels, usize> = HashMap::new();
@@ -128,7 +129,7 @@ pub(crate) fn count_values(
             for (step, value) in series.values.samples() {
                 meter.spend(RANKING_WORK)?;
                 let mut labels = group.labels.clone();
-                labels.set(name, number(value));
+                labels.set(name, text(value));
                 let out_index = *indices.entry(labels.clone()).or_insert(out.len());
                 if out.len() <= out_index {
                     let new = StepSeries { labels, values: StepValues::default() };

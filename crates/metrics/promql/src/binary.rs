@@ -166,8 +166,16 @@ pub(crate) fn vectors(
     modifier: Option<&BinModifier>,
     meter: &WorkMeter<'_>,
 ) -> Result<Vector, QueryError> {
-    let matching = VectorMatching::new(operator, modifier);
+    matched(&VectorMatching::new(operator, modifier), left, right, meter)
+}
 
+/// Like [`vectors`].
+pub(crate) fn matched(
+    matching: &VectorMatching<'_>,
+    left: &Vector,
+    right: &Vector,
+    meter: &WorkMeter<'_>,
+) -> Result<Vector, QueryError> {
     // `group_right` is `group_left` with the sides swapped; the rest only knows a "many" and a "one" side.
     let swapped = matching.is_swapped();
     let (many, one) = if swapped { (right, left) } else { (left, right) };
@@ -326,6 +334,8 @@ pub(crate) struct VectorMatching<'a> {
     names: &'a [String],
     /// The labels of `group_left (..)` or `group_right (..)`, which are copied from the "one" side.
     include: &'a [String],
+    /// Takes the operator's place for a left and a right sample.
+    compute: Option<&'a dyn Fn(f64, f64) -> f64>,
 }
 
 #[derive(Debug)]
@@ -411,7 +421,12 @@ impl<'a> VectorMatching<'a> {
 
         let bool_asked = modifier.is_some_and(|modifier| modifier.return_bool);
         let compare = if bool_asked { ComparisonMode::Bool } else { ComparisonMode::Filter };
-        Self { operator, compare, cardinality, is_on: on, names, include }
+        Self { operator, compare, cardinality, is_on: on, names, include, compute: None }
+    }
+
+    /// Has `compute` combine the samples. The operator still decides the labels.
+    pub(crate) fn computing(self, compute: &'a dyn Fn(f64, f64) -> f64) -> Self {
+        Self { compute: Some(compute), ..self }
     }
 
     pub(crate) fn signature(&self, labels: &SeriesLabels) -> SeriesLabels {
@@ -444,6 +459,7 @@ impl<'a> VectorMatching<'a> {
         // Joins and ratios get loops of their own, which compile to vector instructions.
         let columns = [many.within(&steps), one.within(&steps)];
         let stored = match self.operator {
+            _ if self.compute.is_some() => map_pairs(columns, |many, one| self.value(many, one)),
             BinaryOperator::Mul => map_pairs(columns, |many, one| many * one),
             BinaryOperator::Div if !self.is_swapped() => map_pairs(columns, |many, one| many / one),
             _ => map_pairs(columns, |many, one| self.value(many, one)),
@@ -456,7 +472,10 @@ impl<'a> VectorMatching<'a> {
         if is_absent(left) || is_absent(right) {
             return ABSENT;
         }
-        self.operator.apply(left, right, left, self.compare)
+        match self.compute {
+            Some(compute) => compute(left, right),
+            None => self.operator.apply(left, right, left, self.compare),
+        }
     }
 
     pub(crate) fn result_labels(&self, many: &SeriesLabels, one: &SeriesLabels) -> SeriesLabels {

@@ -13,7 +13,13 @@ use promql_parser::parser::value::ValueType;
 use promql_parser::parser::{Call, Expr};
 
 impl Evaluation<'_> {
-    pub(crate) fn call(&self, call: &Call, steps: StepGrid) -> Result<ExpressionValue, QueryError> {
+    /// `operand` is the value of an instant function's vector argument, if the caller has evaluated it.
+    pub(crate) fn call_on(
+        &self,
+        call: &Call,
+        steps: StepGrid,
+        operand: Option<&Vector>,
+    ) -> Result<ExpressionValue, QueryError> {
         let name = call.func.name;
         if let Some(function) = self.range_function(name) {
             return self.call_over_range(function, call, steps).map(ExpressionValue::Vector);
@@ -24,12 +30,8 @@ impl Evaluation<'_> {
         let Some(function) = InstantFunction::named(name) else {
             return Err(QueryError::Unsupported(format!("the function {name}()")));
         };
-        let value = (function.compute)(&FunctionCall {
-            evaluation: self,
-            steps,
-            syntax: call,
-            samples: None,
-        })?;
+        let call = FunctionCall { evaluation: self, steps, syntax: call, samples: None, operand };
+        let value = (function.compute)(&call)?;
         let ExpressionValue::Vector(vector) = value else { return Ok(value) };
 
         // Dropping the name or rewriting a label can give two series the same labels.
@@ -46,7 +48,13 @@ impl Evaluation<'_> {
     ) -> Result<Vec<f64>, QueryError> {
         // To the function they look like the steps of one series, which it drops if no sample is left.
         let steps = StepGrid::once(self.range.end_ms);
-        let call = FunctionCall { evaluation: self, steps, syntax: call, samples: Some(samples) };
+        let call = FunctionCall {
+            evaluation: self,
+            steps,
+            syntax: call,
+            samples: Some(samples),
+            operand: None,
+        };
         let ExpressionValue::Vector(mut mapped) = (function.compute)(&call)? else {
             return Err(QueryError::Internal("a function of samples returned no vector"));
         };
@@ -100,7 +108,17 @@ impl Evaluation<'_> {
                 return Err(QueryError::Parse(format!("{}() takes a range vector", function.name)));
             }
         };
+        self.finish_windows(function, vector, argument, steps)
+    }
 
+    /// Gives the series that a range function has computed their final labels.
+    pub(crate) fn finish_windows(
+        &self,
+        function: RangeFunction,
+        vector: Vector,
+        argument: &Expr,
+        steps: StepGrid,
+    ) -> Result<Vector, QueryError> {
         match function.output {
             RangeOutput::DropsName => binary::merge_equal_labels(drop_names(vector), &self.meter),
             RangeOutput::KeepsName => binary::merge_equal_labels(vector, &self.meter),

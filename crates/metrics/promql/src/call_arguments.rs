@@ -15,6 +15,8 @@ pub(crate) struct FunctionCall<'a> {
     pub(crate) syntax: &'a Call,
     /// Takes the place of the vector argument: see [`Evaluation::call_per_sample`].
     pub(crate) samples: Option<&'a [f64]>,
+    /// Takes the place of the vector argument: see [`Evaluation::call_on`].
+    pub(crate) operand: Option<&'a Vector>,
 }
 
 impl FunctionCall<'_> {
@@ -41,7 +43,10 @@ impl FunctionCall<'_> {
                 values: samples.to_vec().into(),
             }]);
         }
-        self.evaluation.vector(self.argument(index)?, self.steps)
+        match self.operand {
+            Some(operand) => Ok(operand.clone()),
+            None => self.evaluation.vector(self.argument(index)?, self.steps),
+        }
     }
 
     /// Evaluates a scalar argument, which has one value for each step.

@@ -94,6 +94,11 @@ impl HistogramUse {
         }
     }
 
+    /// Returns whether the last error was that of a selected histogram, which the caller then has to deal with.
+    pub(crate) fn take_refusal(&self) -> bool {
+        self.was_refused.swap(false, Ordering::Relaxed)
+    }
+
     /// Call it before the query is evaluated once more.
     pub(crate) fn forget_refusal(&self) {
         self.was_refused.store(false, Ordering::Relaxed);
@@ -119,6 +124,7 @@ impl Evaluation<'_> {
             may_share_sums: self.range.start_ms < self.range.end_ms,
             at_ms: self.at_ms(at)?,
             offset_ms: syntax::offset_ms(offset)?,
+            lookback_ms: self.options.lookback_ms,
         })
     }
 

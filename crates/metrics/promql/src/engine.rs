@@ -9,6 +9,7 @@ use crate::error::QueryError;
 use crate::label_lists::LabelListQuestion;
 use crate::limits::QueryLimits;
 use crate::memory::QueryMemory;
+use crate::memory::is_out_of_memory;
 use crate::notes::QueryNotes;
 use crate::options::ReadOptions;
 use crate::owners::SeriesOwners;
@@ -103,7 +104,8 @@ impl QueryEngine {
     /// Changes how this engine, and those made from it, read.
     #[must_use]
     pub fn with_options(self, options: ReadOptions) -> Self {
-        Self { options, ..self }
+        let subquery_step_ms = options.subquery_step_ms.or(self.options.subquery_step_ms);
+        Self { options: ReadOptions { subquery_step_ms, ..options }, ..self }
     }
 
     /// Keeps the series of each limited writer from deciding the results about others. This is no longer PromQL, and
@@ -120,6 +122,22 @@ impl QueryEngine {
     #[must_use]
     pub fn with_version(self, version: PromQlVersion) -> Self {
         Self { version, ..self }
+    }
+
+    /// Sets how far an instant selector looks back. `None` stands for 5 minutes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_lookback(mut self, lookback_ms: Option<i64>) -> Self {
+        self.options.lookback_ms = lookback_ms;
+        self
+    }
+
+    /// Sets the step of a subquery that names none. `None` stands for one minute.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_subquery_step(mut self, step_ms: Option<i64>) -> Self {
+        self.options.subquery_step_ms = step_ms;
+        self
     }
 
     /// Returns the dialect.
@@ -317,6 +335,10 @@ impl QueryEngine {
         let memory = QueryMemory::new(limits.memory_max, Arc::clone(&self.peak_bytes));
         let mut meter = WorkMeter::new(deadline, limits.run_values_max()).with_memory(memory);
         meter.tolerates_duplicates = !self.options.owners.is_empty();
+
+        // Nor may a limited writer disturb a rule by sending one of its metrics as a histogram.
+        let mut histograms = HistogramUse::new(self.returns_histograms);
+        histograms.are_left_out = meter.tolerates_duplicates.into();
         Ok(Evaluation {
             store: &self.store,
             peer_selector: self.peer_selector.as_deref(),
@@ -331,7 +353,7 @@ impl QueryEngine {
             audience: self.audience,
             shortcut: None,
             version: self.version,
-            histograms: HistogramUse::new(self.returns_histograms),
+            histograms,
         })
     }
 
@@ -443,11 +465,8 @@ impl QueryEngine {
                 if let Some(series) = evaluation.read_overlay_raw(&matrix.vs, range)? {
                     return Ok(QueryOutput::Matrix(series));
                 }
-                let matchers = matchers(&matrix.vs)?;
-                let read = || evaluation.read_raw(&matchers, range);
-                return read()
-                    .or_else(|why| evaluation.floats_of_mixture(why, read))
-                    .map(QueryOutput::Matrix);
+                let series = evaluation.read_result(&matchers(&matrix.vs)?, range)?;
+                return Ok(QueryOutput::Matrix(series));
             }
             Expr::Subquery(subquery) => {
                 return Ok(QueryOutput::Matrix(evaluation.subquery(subquery, steps)?));
@@ -496,18 +515,29 @@ impl QueryEngine {
             > range.end_ms.saturating_sub(range.start_ms) / SHORT_WINDOW_SHARE;
 
         self.evaluate(range, limits, deadline, |evaluation| {
-            // Each run would read most samples again, so there are as few as possible.
-            if has_long_windows {
-                evaluation.meter.values_max = limits.values_max;
-            }
-            let matrix = match ahead_ms.filter(|_| evaluation.budget.is_raw(&self.options)) {
+            let attempt = |evaluation: &Evaluation<'_>| match ahead_ms
+                .filter(|_| evaluation.budget.is_raw(&self.options))
+            {
                 Some(ahead_ms) => {
                     let query = CacheableQuery { text, expr: &expr, steps, ahead_ms };
-                    evaluation.eval_cached(&self.results, &query)?
+                    evaluation.eval_cached(&self.results, &query)
                 }
-                None => evaluation.eval_range(&expr, steps)?,
+                None => evaluation.eval_range(&expr, steps),
             };
-            Ok(QueryOutput::Matrix(matrix))
+
+            // Each run would read most samples again, so there are as few as memory allows.
+            if has_long_windows && limits.run_values_max() < limits.values_max {
+                evaluation.meter.values_max = limits.values_max;
+                match attempt(evaluation) {
+                    Err(error) if is_out_of_memory(&error) => {}
+                    matrix => return matrix.map(QueryOutput::Matrix),
+                }
+                deadline.begin_attempt();
+                evaluation.meter.values_max = limits.run_values_max();
+                evaluation.uncount_samples(evaluation.samples_scanned());
+                evaluation.meter.memory.settle(0, 0)?;
+            }
+            attempt(evaluation).map(QueryOutput::Matrix)
         })
     }
 }

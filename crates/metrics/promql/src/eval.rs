@@ -10,7 +10,9 @@ use crate::operators::combine;
 use crate::reduce::StepReducer;
 use crate::step_invariance::is_step_invariant;
 use crate::syntax::without_parens;
-use crate::value::{ExpressionValue, StepGrid, Vector, drop_empty, drop_names, map_samples};
+use crate::value::{
+    ExpressionValue, StepGrid, Vector, drop_empty, drop_names, map_samples, number,
+};
 use crate::version::PromQlVersion;
 use promql_parser::parser::token::{T_ATAN2, T_COUNT_VALUES, T_LIMIT_RATIO, T_LIMITK};
 use promql_parser::parser::{AggregateExpr, BinaryExpr, Expr};
@@ -21,8 +23,7 @@ impl Evaluation<'_> {
         let before = self.meter.memory.held();
         let value = self
             .value_of(expr, steps)
-            .or_else(|why| self.retry_with_counts(expr, steps, why))
-            .or_else(|why| self.retry_with_floats(expr, steps, why))?;
+            .or_else(|why| self.retry_with_histograms(expr, steps, why, before))?;
         self.meter.memory.settle(before, value.bytes())?;
         self.meter.spend(0)?;
         Ok(value)
@@ -50,9 +51,9 @@ impl Evaluation<'_> {
             Expr::Unary(unary) => self.negate(&unary.expr, steps)?,
             Expr::Binary(binary) => self.binary(binary, steps)?,
             Expr::Aggregate(aggregate) => {
-                ExpressionValue::Vector(self.aggregate(aggregate, steps)?)
+                ExpressionValue::Vector(self.aggregate(aggregate, steps, None)?)
             }
-            Expr::Call(call) => self.call(call, steps)?,
+            Expr::Call(call) => self.call_on(call, steps, None)?,
             Expr::MatrixSelector(_) | Expr::Subquery(_) => {
                 // Range functions and `QueryEngine::instant` read these themselves, without coming here.
                 return Err(QueryError::Parse("a range vector can only be an argument".to_owned()));
@@ -116,6 +117,15 @@ impl Evaluation<'_> {
         } else {
             (self.eval(&expr.lhs, steps)?, self.eval(&expr.rhs, steps)?)
         };
+        self.combine_operands(expr, [left, right])
+    }
+
+    pub(crate) fn combine_operands(
+        &self,
+        expr: &BinaryExpr,
+        [left, right]: [ExpressionValue; 2],
+    ) -> Result<ExpressionValue, QueryError> {
+        let modifier = expr.modifier.as_ref();
         if self.version == PromQlVersion::V2 || self.meter.tolerates_duplicates {
             return self.join(expr, [left, right]);
         }
@@ -154,19 +164,36 @@ impl Evaluation<'_> {
         }
     }
 
-    fn aggregate(&self, expr: &AggregateExpr, steps: StepGrid) -> Result<Vector, QueryError> {
+    /// `text` gives a sample's label value.
+    pub(crate) fn count_values(
+        &self,
+        expr: &AggregateExpr,
+        operand: impl FnOnce() -> Result<Vector, QueryError>,
+        text: &dyn Fn(f64) -> String,
+    ) -> Result<Vector, QueryError> {
+        let Some(Expr::StringLiteral(name)) = expr.param.as_deref().map(without_parens) else {
+            return Err(QueryError::Parse("count_values needs a label name".to_owned()));
+        };
+        if !self.version.is_label_name(&name.val) {
+            return Err(QueryError::Execution(format!("invalid label name {:?}", name.val)));
+        }
+        count_values(&name.val, &operand()?, expr.modifier.as_ref(), text, &self.meter)
+    }
+
+    /// `given` is the value of the operand, if the caller has evaluated it.
+    pub(crate) fn aggregate(
+        &self,
+        expr: &AggregateExpr,
+        steps: StepGrid,
+        given: Option<Vector>,
+    ) -> Result<Vector, QueryError> {
         let modifier = expr.modifier.as_ref();
+        let is_given = given.is_some();
+        let operand = || given.map_or_else(|| self.vector(&expr.expr, steps), Ok);
 
         // This is the only aggregation whose parameter is a string.
         if expr.op.id() == T_COUNT_VALUES {
-            let Some(Expr::StringLiteral(name)) = expr.param.as_deref().map(without_parens) else {
-                return Err(QueryError::Parse("count_values needs a label name".to_owned()));
-            };
-            if !self.version.is_label_name(&name.val) {
-                return Err(QueryError::Execution(format!("invalid label name {:?}", name.val)));
-            }
-            let vector = self.vector(&expr.expr, steps)?;
-            return count_values(&name.val, &vector, modifier, &self.meter);
+            return self.count_values(expr, operand, &number);
         }
 
         let parameter = match &expr.param {
@@ -176,10 +203,10 @@ impl Evaluation<'_> {
 
         let Some(aggregation) = Aggregation::from_token(expr.op.id()) else {
             return match expr.op.id() {
-                T_LIMITK => limit_k(self.vector(&expr.expr, steps)?, modifier, &parameter),
+                T_LIMITK => limit_k(operand()?, modifier, &parameter),
                 T_LIMIT_RATIO => {
                     self.annotate_ratio(&parameter);
-                    limit_ratio(self.vector(&expr.expr, steps)?, &parameter)
+                    limit_ratio(operand()?, &parameter)
                 }
                 _ => Err(QueryError::Unsupported(format!("the aggregation {}", expr.op))),
             };
@@ -196,16 +223,14 @@ impl Evaluation<'_> {
         }
 
         if self.has_owned_operand(&[&expr.expr]) {
-            let vector = self.vector(&expr.expr, steps)?;
-            return self.aggregate_by_owner(aggregation, vector, modifier, &parameter);
+            return self.aggregate_by_owner(aggregation, operand()?, modifier, &parameter);
         }
 
         // Directly over stored series there is a faster way, which does not build the labels of each.
-        if let Some(vector) = self.scan_aggregated(aggregation, expr, steps)? {
+        if !is_given && let Some(vector) = self.scan_aggregated(aggregation, expr, steps)? {
             return Ok(drop_empty(vector));
         }
-        let vector = self.vector(&expr.expr, steps)?;
-        Ok(drop_empty(aggregate(aggregation, vector, modifier, &parameter, &self.meter)?))
+        Ok(drop_empty(aggregate(aggregation, operand()?, modifier, &parameter, &self.meter)?))
     }
 }
 

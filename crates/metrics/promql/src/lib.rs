@@ -41,6 +41,7 @@ mod tokens;
 mod aggregate;
 mod aggregate_limit;
 mod binary;
+mod by_owner;
 mod call;
 mod call_arguments;
 mod context;
@@ -116,10 +117,10 @@ pub use value::{NAME, RawSeries, Sample, number};
 #[doc(hidden)]
 pub use {
     annotations::is_warning,
-    native_histograms::{HistogramSeries, regroup_histograms},
+    native_histograms::{HistogramSeries, regroup_histograms, regroup_histograms_in_order},
     notes::is_approximation,
     owners::{SeriesOwner, SeriesOwners},
     parse::prettify,
-    patterns::query_patterns,
+    patterns::{query_pattern_excess, query_patterns},
     version::PromQlVersion,
 };

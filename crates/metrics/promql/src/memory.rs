@@ -85,11 +85,17 @@ impl QueryMemory {
         QueryError::Limit {
             what: "peak query memory in bytes (at least)",
             found: saturating_u64(self.bytes_max).saturating_add(1),
-            name: "broker.query_memory",
+            name: MEMORY_SETTING,
             max: saturating_u64(self.bytes_max),
             advice: "use a larger step, a shorter range or fewer series, or raise the limit",
         }
     }
+}
+
+/// Returns whether a query has failed for the size of its own budget, or for that of the broker.
+pub(crate) fn is_out_of_memory(error: &QueryError) -> bool {
+    matches!(error, QueryError::Limit { name: MEMORY_SETTING, .. })
+        || crate::shortage::MemoryShortage::of(error).is_some()
 }
 
 impl HeldBytes for SeriesLabels {
@@ -125,6 +131,8 @@ impl HeldBytes for ExpressionValue {
         }
     }
 }
+
+const MEMORY_SETTING: &str = "broker.query_memory";
 
 #[cfg(test)]
 mod tests {

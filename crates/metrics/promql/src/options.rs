@@ -13,5 +13,7 @@ pub struct ReadOptions {
     pub prefers_minutes: bool,
     /// The step of a subquery that names none. Default: one minute.
     pub subquery_step_ms: Option<i64>,
+    /// How far an instant selector looks back. Default: five minutes.
+    pub(crate) lookback_ms: Option<i64>,
     pub(crate) owners: SeriesOwners,
 }

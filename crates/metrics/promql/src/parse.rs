@@ -52,6 +52,10 @@ pub(crate) fn parse_for_step(text: &str, step_ms: i64) -> Result<Expr, QueryErro
     let text =
         &resolve_durations(text, seconds(step_ms)).map_err(|it| error_at(text, it.at, &it.what))?;
 
+    if let Some(why) = crate::patterns::query_pattern_excess(text) {
+        return Err(QueryError::Parse(why));
+    }
+
     // This refuses what would make the parser panic or recurse too deeply.
     check_brackets(text)?;
 

@@ -10,6 +10,7 @@ use regex::Regex;
 use std::collections::HashMap;
 use std::sync::LazyLock;
 use strobe_formats::go_regex;
+use strobe_formats::regex_budget::{describe_excess, estimated_bytes};
 
 /// Parses a query. The parser is given every string in double quotes, and translated patterns. The original
 /// patterns are then put back into the tree, because the store does its own translation.
@@ -60,6 +61,19 @@ pub(crate) fn drop_compiled_patterns(expr: &mut Expr) {
             regex.clone_from(&PLACEHOLDER);
         }
     }
+}
+
+/// Returns a sentence for the user if compiling the patterns of a PromQL or LogQL query would take too much memory.
+#[doc(hidden)]
+#[must_use]
+pub fn query_pattern_excess(text: &str) -> Option<String> {
+    // A few patterns have limits of their own, so most queries need no estimate.
+    let marks = ["~", "regexp", "or"].map(|mark| text.matches(mark).count());
+    if marks[0] + marks[1] == 0 || marks.iter().sum::<usize>() <= UNCOUNTED_PATTERNS_MAX {
+        return None;
+    }
+    let costs = query_patterns(text).into_iter().map(|pattern| estimated_bytes(&pattern));
+    describe_excess("this query", costs.fold(0, usize::saturating_add), QUERY_PATTERN_BYTES_MAX)
 }
 
 /// Returns the patterns of the matchers and filters in a PromQL or LogQL query, without parsing or compiling it.
@@ -115,9 +129,19 @@ fn restore_patterns(expr: &mut Expr, originals: &HashMap<String, String>) {
     }
 }
 
+const UNCOUNTED_PATTERNS_MAX: usize = 4;
+const QUERY_PATTERN_BYTES_MAX: usize = 64 << 20;
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_patterns_of_a_query_have_a_budget() {
+        let query = |pattern: &str| format!("x{{{}}}", format!("a=~`{pattern}`,").repeat(200));
+        assert!(crate::parse(&query(r"\pL{30}")).unwrap_err().to_string().contains("64.0 MiB"));
+        assert!(crate::parse(&query("web-.*|db-[0-9]+")).is_ok());
+    }
 
     #[test]
     fn patterns_are_found_in_both_languages() {

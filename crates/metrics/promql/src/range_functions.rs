@@ -486,6 +486,7 @@ mod tests {
             steps,
             at_ms: None,
             offset_ms: 0,
+            lookback_ms: None,
             version: PromQlVersion::V2,
             may_share_sums: false,
         };

@@ -50,7 +50,9 @@ impl LeafReduction {
     /// Returns how far each step looks back.
     pub(crate) fn back_ms(&self) -> i64 {
         match self.reducer {
-            StepReducer::Newest | StepReducer::NewestTime => LOOKBACK_MS,
+            StepReducer::Newest | StepReducer::NewestTime => {
+                self.timing.lookback_ms.unwrap_or(LOOKBACK_MS)
+            }
             StepReducer::Window { range_ms, .. } => range_ms,
         }
     }
@@ -204,6 +206,7 @@ mod tests {
                 steps,
                 at_ms: None,
                 offset_ms: 0,
+                lookback_ms: None,
                 version: crate::PromQlVersion::V2,
                 may_share_sums: false,
             },

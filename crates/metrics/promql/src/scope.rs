@@ -75,7 +75,9 @@ impl LabelScope {
     /// Returns whether a writer with this scope may store a series.
     #[doc(hidden)]
     pub fn allows_writing<'a>(&self, label: impl Fn(&str) -> Option<&'a str>) -> bool {
-        !self.is_limited() || self.allows(&label) && !label(NAME).is_some_and(is_broker_metric)
+        let is_reserved =
+            || label(NAME).is_some_and(is_broker_metric) || label("job") == Some(CHECK_JOB);
+        !self.is_limited() || self.allows(&label) && !is_reserved()
     }
 
     /// Returns whether a series with these labels is in the scope under some metric name.
@@ -192,6 +194,8 @@ pub(crate) fn is_broker_metric(name: &str) -> bool {
     rest.starts_with("check_") || BROKER_METRICS.contains(&rest)
 }
 
+/// The job of the brokers' checks, which also write `probe_*`.
+const CHECK_JOB: &str = "strobe-check";
 /// Without their prefix `strobe_`. All that begin with `strobe_check_` count too.
 const BROKER_METRICS: [&str; 9] = [
     "finding",

@@ -213,8 +213,14 @@ mod tests {
     fn slid_and_alone(name: &str, values: &[f64]) -> Vec<[f64; 2]> {
         let times: Vec<i64> = (0..).step_by(15_000).take(values.len()).collect();
         let steps = StepGrid { start_ms: 60_000, step_ms: 15_000, count: values.len() - 4 };
-        let timing =
-            LeafTiming { steps, at_ms: None, offset_ms: 0, version: V2, may_share_sums: true };
+        let timing = LeafTiming {
+            steps,
+            at_ms: None,
+            offset_ms: 0,
+            lookback_ms: None,
+            version: V2,
+            may_share_sums: true,
+        };
         let function = RangeFunction::named(name).unwrap();
         let reducer = StepReducer::Window { function, range_ms: 600_000, parameters: Vec::new() };
         let leaf = LeafReduction { timing, reducer };
@@ -252,7 +258,7 @@ mod tests {
             let times: Vec<i64> = gaps.iter().scan(0, |at, gap| { *at += gap; Some(*at) }).collect();
             let shifted: Vec<i64> = times.iter().map(|time| time + 7).collect();
             let steps = StepGrid { start_ms: 0, step_ms, count: 90 };
-            let timing = LeafTiming { steps, at_ms: None, offset_ms: 0, version, may_share_sums: true };
+            let timing = LeafTiming { steps, at_ms: None, offset_ms: 0, lookback_ms: None, version, may_share_sums: true };
             let meter = WorkMeter::new(Deadline::never(), usize::MAX);
 
             let exact = ["rate", "increase", "delta", "max_over_time", "min_over_time", "changes", "resets"];

@@ -11,7 +11,7 @@ use crate::range_functions::RangeFunction;
 use crate::reduce::{LeafReduction, StepReducer};
 use crate::runs::{EvaluatedRun, SHORT_WINDOW_SHARE, StepRuns};
 use crate::syntax::millis;
-use crate::value::{NAME, RawSeries, StepGrid, StepSeries, Vector};
+use crate::value::{ExpressionValue, NAME, RawSeries, StepGrid, StepSeries, Vector};
 use crate::windows::WindowBounds;
 use promql_parser::parser::{Expr, SubqueryExpr};
 use strobe_store::TimeRange;
@@ -32,7 +32,11 @@ impl Evaluation<'_> {
         outer: StepGrid,
     ) -> Result<Vec<RawSeries>, QueryError> {
         self.matrix(self.inner_steps(subquery, outer)?, |run| {
-            self.inner_vector(&subquery.expr, run)
+            self.announce_steps(run)?;
+            match self.eval_result(&subquery.expr, run)? {
+                ExpressionValue::Vector(vector) => Ok(vector),
+                _ => Err(QueryError::Parse("expected an instant vector".to_owned())),
+            }
         })
     }
 
@@ -98,7 +102,7 @@ impl Evaluation<'_> {
     }
 
     /// Reduces series whose steps are those of `inner`. Only one at a time is given its times.
-    fn reduce_points(
+    pub(crate) fn reduce_points(
         &self,
         vector: impl IntoIterator<Item = StepSeries>,
         inner: StepGrid,
@@ -125,14 +129,18 @@ impl Evaluation<'_> {
     }
 
     fn inner_vector(&self, expr: &Expr, steps: StepGrid) -> Result<Vector, QueryError> {
-        // Even a number takes a value for each step.
-        self.meter.check_vector_size(steps.count)?;
-        self.meter.announce(steps.count * size_of::<f64>())?;
+        self.announce_steps(steps)?;
         self.vector(expr, steps)
     }
 
+    /// Even a number takes a value for each step.
+    fn announce_steps(&self, steps: StepGrid) -> Result<(), QueryError> {
+        self.meter.check_vector_size(steps.count)?;
+        self.meter.announce(steps.count * size_of::<f64>())
+    }
+
     /// Returns every step that the windows of the `outer` steps need.
-    fn inner_steps(
+    pub(crate) fn inner_steps(
         &self,
         subquery: &SubqueryExpr,
         outer: StepGrid,

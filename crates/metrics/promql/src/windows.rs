@@ -20,6 +20,8 @@ pub(crate) struct LeafTiming {
     pub(crate) at_ms: Option<i64>,
     /// The `offset` modifier; a positive one looks back.
     pub(crate) offset_ms: i64,
+    /// How far an instant selector looks back, if not as far as usual.
+    pub(crate) lookback_ms: Option<i64>,
     pub(crate) version: PromQlVersion,
     /// Whether overlapping windows may share partial sums, which changes the last bits. Unit tests of rules compare
     /// every bit, so an instant query does not allow it.

@@ -5,7 +5,7 @@
 
 use crate::config::ScrapeJob;
 use crate::exposition::{ExpositionReader, ResponseError};
-use crate::series_labels::fits_the_store;
+use crate::label_limits::{LabelLimit, excess};
 use crate::target::ScrapeTarget;
 use foldhash::{HashMap, HashSet};
 use std::hash::Hash;
@@ -93,6 +93,7 @@ impl<K: Copy + Eq + Hash> SeriesCache<K> {
         job: &ScrapeJob,
         target: &ScrapeTarget,
         mut reader: ExpositionReader<'b>,
+        label_limit: LabelLimit<'_>,
         counts: &mut ScrapeCounts,
     ) -> Result<ScrapeContent<'b, K>, ResponseError> {
         let samples_max = job.limits.samples.unwrap_or(usize::MAX);
@@ -131,10 +132,15 @@ impl<K: Copy + Eq + Hash> SeriesCache<K> {
             });
             next = position.map_or(next, |at| at + 1);
             let new_line = || {
-                self.new_line(job, target, sample.series, bound, hash)
+                self.new_line(job, target, sample.series, bound, label_limit)
+                    .map(|line| CachedLine { hash, ..line })
                     .inspect_err(|_| counts.scraped += 1)
             };
-            let mut line = position.map_or_else(new_line, |at| Ok(self.lines[at]))?;
+
+            // The limit on labels may have risen since a line was refused.
+            let known = position.map(|at| self.lines[at]);
+            let known = known.filter(|line| line.fate != LineFate::Oversized);
+            let mut line = known.map_or_else(new_line, Ok)?;
             let weight = usize::from(line.role == LineRole::Sample);
             counts.scraped += weight;
             let at_ms = sample.at_ms.filter(|_| job.honors_timestamps);
@@ -173,13 +179,14 @@ impl<K: Copy + Eq + Hash> SeriesCache<K> {
         stale
     }
 
+    /// The caller fills in the hash.
     fn new_line(
         &self,
         job: &ScrapeJob,
         target: &ScrapeTarget,
         text: &[u8],
         bound: BoundLabel,
-        hash: u64,
+        label_limit: LabelLimit<'_>,
     ) -> Result<CachedLine<K>, ResponseError> {
         // The label is last, where the translation of protobuf has put it.
         let part =
@@ -193,12 +200,14 @@ impl<K: Copy + Eq + Hash> SeriesCache<K> {
             Some(HistogramPart::Bucket(_)) => LineRole::HistogramBucket,
         };
         let fate = match job.series_labels(target, text, bound)? {
-            Some(labels) if fits_the_store(&labels) => LineFate::Stored((self.key_of)(&labels)),
+            Some(labels) if excess(&labels, label_limit).is_none() => {
+                LineFate::Stored((self.key_of)(&labels))
+            }
             Some(_) => LineFate::Oversized,
             None => LineFate::Dropped,
         };
         let len = u32::try_from(text.len()).expect("the reader limits a line");
-        Ok(CachedLine { hash, len, fate, role, can_go_stale: true, is_shared: false })
+        Ok(CachedLine { hash: 0, len, fate, role, can_go_stale: true, is_shared: false })
     }
 
     /// Adds the series that have disappeared to `content`, and removes its duplicates.

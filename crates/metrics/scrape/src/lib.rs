@@ -11,7 +11,9 @@ pub mod config;
 pub mod dialect;
 pub mod groups;
 pub mod kubernetes;
+pub mod label_limits;
 pub mod relabel;
+pub mod services;
 pub mod target;
 
 pub mod cache;

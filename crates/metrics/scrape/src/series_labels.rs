@@ -7,7 +7,6 @@ use crate::target::ScrapeTarget;
 use strobe_config::labels::LabelSet;
 use strobe_formats::native_histogram::PART_LABEL;
 use strobe_formats::prometheus_text::{BoundLabel, parse_written_series};
-use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, LABELS_MAX};
 use strobe_wire::schema::Labels;
 
 impl ScrapeJob {
@@ -71,13 +70,6 @@ impl ScrapeJob {
             None
         }
     }
-}
-
-pub(crate) fn fits_the_store(labels: &Labels) -> bool {
-    labels.0.len() <= LABELS_MAX
-        && labels.0.iter().all(|(name, value)| {
-            name.len() <= LABEL_NAME_BYTES_MAX && value.len() <= LABEL_VALUE_BYTES_MAX
-        })
 }
 
 const NAME: &str = "__name__";

@@ -2,7 +2,6 @@
 
 use crate::config::{AlertmanagerGroup, ScrapeJob};
 use crate::relabel::relabel;
-use crate::series_labels::fits_the_store;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use std::net::IpAddr;
 use strobe_config::duration::{format_ms, parse_ms};
@@ -33,8 +32,6 @@ pub enum TargetError {
         "`__scrape_interval__` and `__scrape_timeout__` must be durations above 0, and the timeout not the greater"
     )]
     Timing,
-    #[error("it has too many labels, or one that is too long")]
-    Labels,
 }
 
 impl ScrapeJob {
@@ -75,14 +72,13 @@ impl ScrapeJob {
         let url = url_of(&labels, &address, PATH) + &self.query(&labels);
         labels.0.entry("instance".to_owned()).or_insert(address);
         labels.0.retain(|name, _| !name.starts_with("__"));
-        let target = ScrapeTarget {
+        Ok(ScrapeTarget {
             labels: Labels(labels.0.into_iter().collect()),
             url,
             interval_ms,
             timeout_ms,
             is_local,
-        };
-        fits_the_store(&target.report_labels("up")).then_some(target).ok_or(TargetError::Labels)
+        })
     }
 
     fn query(&self, labels: &LabelSet) -> String {

@@ -28,6 +28,7 @@ fn scrape(cache: &mut SeriesCache<char>, options: &str, body: &str) -> Result<[S
             job,
             &target,
             ExpositionReader::new(job, "", body.as_bytes()),
+            &|_| None,
             &mut ScrapeCounts::default(),
         )
         .map_err(|why| why.to_string())?;
@@ -59,7 +60,7 @@ fn a_series_that_the_store_cannot_hold_costs_only_itself() {
 
 #[test]
 fn what_is_not_supported_is_named_with_its_line() {
-    let text = "remote_write: []\nremote_read: [{url: x}]\nscrape_configs:\n- job_name: node\n  consul_sd_configs: [{}]\n- job_name: p\n  static_configs: [{targets: ['localhost:9090']}]";
+    let text = "remote_write: []\nremote_read: [{url: x}]\nscrape_configs:\n- job_name: node\n  azure_sd_configs: [{}]\n- job_name: p\n  static_configs: [{targets: ['localhost:9090']}]";
     let warnings: Vec<_> = parse(text)
         .unwrap()
         .warnings
@@ -71,7 +72,7 @@ fn what_is_not_supported_is_named_with_its_line() {
         [
             "2 `remote_read` is not supp",
             "4 job \"node\" has the agents",
-            "5 `consul_sd_configs` is no",
+            "5 `azure_sd_configs` is not",
             "6 job \"p\" appears to scrape"
         ]
     );

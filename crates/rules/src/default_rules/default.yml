@@ -1355,6 +1355,15 @@ groups:
           description: 'An output lags or drops samples, or aggregates are incomplete. `strobe cluster doctor` says which.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=forwarding-failing'
 
+      - alert: DiscoveryFailing
+        expr: strobe_finding{code="discovery-failing"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} cannot refresh the targets of a job'
+          description: 'New targets are not scraped. `strobe targets` names the job and the reason.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=discovery-failing'
+
       - alert: LogOutputBehind
         expr: strobe_log_output_lag_seconds > 300
         labels: {severity: warning}

@@ -643,6 +643,9 @@ ArchiveFailing:
 ForwardingFailing:
   meaning: 'An output for metrics lags or drops samples, or aggregates are incomplete.'
 
+DiscoveryFailing:
+  meaning: 'A job of prometheus.yml cannot refresh its targets, so new ones are not scraped.'
+
 LogOutputBehind:
   meaning: 'An output for logs is over {threshold} seconds behind.'
   chart:

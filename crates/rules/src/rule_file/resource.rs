@@ -82,6 +82,7 @@ fn translate_group(
             return Err(ResourceError::NeedsTrust("so short an interval"));
         }
         check_templates(&group["labels"])?;
+        check_no_name(&group["labels"])?;
     }
 
     let translate = |rule: &Value| {
@@ -106,6 +107,10 @@ fn translate_rule(
         strobe_promql::parse(&text).map_err(|why| ResourceError::Invalid(why.to_string()))?;
     let Some(RuleConfinement { namespace, .. }) = confinement else { return Ok(fields.into()) };
 
+    if rule["record"].as_str().is_some_and(is_reserved_metric) {
+        return Err(ResourceError::NeedsTrust("recording a metric that Strobe writes itself"));
+    }
+
     // The printed text is what runs, so it has to mean exactly the confined tree.
     confine(&mut expr, &Matcher::new(MatchOp::Equal, "namespace", namespace))?;
     let confined = expr.to_string();
@@ -116,10 +121,23 @@ fn translate_rule(
 
     check_templates(&rule["labels"])?;
     check_templates(&rule["annotations"])?;
+    check_no_name(&rule["labels"])?;
     let mut labels = rule["labels"].as_object().cloned().unwrap_or_default();
     labels.insert("namespace".to_owned(), namespace.into());
     fields.insert("labels".to_owned(), labels.into());
     Ok(fields.into())
+}
+
+fn check_no_name(labels: &Value) -> Result<(), ResourceError> {
+    match labels.get(strobe_promql::NAME) {
+        Some(_) => Err(ResourceError::NeedsTrust("the label __name__")),
+        None => Ok(()),
+    }
+}
+
+/// Pages and default rules believe these, whatever their namespace. Strobe writes no name with a colon.
+fn is_reserved_metric(name: &str) -> bool {
+    (name.starts_with("strobe_") || name.starts_with("probe_")) && !name.contains(':')
 }
 
 /// Adds `matcher` to every selector.
@@ -154,13 +172,13 @@ fn confine(expr: &mut Expr, matcher: &Matcher) -> Result<(), ResourceError> {
     }
 }
 
-/// `ignoring ()` means the same as no list of labels, and is printed only before `group_left` or `group_right`.
+/// `ignoring ()` is not printed. It means the same as no list of labels, and as ignoring the metric's name.
 fn drop_empty_ignoring(modifier: &mut BinModifier) {
     use VectorMatchCardinality::{ManyToMany, OneToOne};
-    let is_ungrouped = matches!(modifier.card, OneToOne | ManyToMany);
-    modifier.matching.take_if(|matching| {
-        is_ungrouped && matches!(matching, LabelModifier::Exclude(names) if names.is_empty())
-    });
+    if matches!(&modifier.matching, Some(LabelModifier::Exclude(names)) if names.is_empty()) {
+        let is_grouped = !matches!(modifier.card, OneToOne | ManyToMany);
+        modifier.matching = is_grouped.then(|| LabelModifier::exclude(vec![strobe_promql::NAME]));
+    }
 }
 
 fn confine_selector(selector: &mut VectorSelector, matcher: &Matcher) -> Result<(), ResourceError> {
@@ -225,6 +243,24 @@ mod tests {
     }
 
     #[test]
+    fn only_a_trusted_object_records_what_strobe_writes() {
+        let confinement = RuleConfinement { namespace: "shop", interval_ms_min: 5000 };
+        for (rule, is_allowed) in [
+            (json!({"record": "strobe_check_down", "expr": "1"}), false),
+            (json!({"record": "probe_success", "expr": "1"}), false),
+            (json!({"record": "x", "expr": "1", "labels": {"__name__": "strobe_finding"}}), false),
+            (json!({"record": "probe_success:avg", "expr": "1"}), true),
+        ] {
+            let spec = json!({"groups": [{"name": "g", "rules": [rule]}]});
+            assert_eq!(
+                rule_file_of_resource(&spec, Some(confinement)).is_ok(),
+                is_allowed,
+                "{rule}"
+            );
+        }
+    }
+
+    #[test]
     fn every_selector_gets_the_namespace() {
         for (expr, selectors) in [
             ("1", 0),
@@ -245,7 +281,7 @@ mod tests {
             ("histogram_quantile(0.99, sum without (pod) (rate(e_bucket[90s]))) > bool 1e-3", 1),
         ] {
             let rule = json!({"alert": "A", "expr": expr, "labels": {"namespace": "other"}});
-            let confined = translate(&rule, Some(SHOP)).unwrap();
+            let confined = translate(&rule, Some(SHOP)).expect(expr);
             assert_eq!(
                 confined["expr"].as_str().unwrap().matches(r#"namespace="shop""#).count(),
                 selectors,

@@ -28,8 +28,9 @@ pub struct CredentialSources {
     pub connect: fn(Option<&Uri>) -> Result<Agent, String>,
 }
 
+/// Keeps keys until they have to be renewed.
 #[derive(Debug)]
-pub(crate) struct CredentialCache {
+pub struct CredentialCache {
     sources: CredentialSources,
     sts_url: String,
     held: Mutex<Option<HeldKeys>>,
@@ -44,11 +45,14 @@ struct HeldKeys {
 }
 
 impl CredentialCache {
-    pub(crate) fn new(sources: CredentialSources, sts_url: String) -> Self {
+    /// `sts_url` is where a web identity is exchanged for keys.
+    #[must_use]
+    pub fn new(sources: CredentialSources, sts_url: String) -> Self {
         Self { sources, sts_url, held: Mutex::default() }
     }
 
-    pub(crate) fn current(&self, now: Timestamp) -> Result<Credentials, BucketError> {
+    /// Returns keys that are valid now, and loads them if need be.
+    pub fn current(&self, now: Timestamp) -> Result<Credentials, BucketError> {
         let now_s = now.as_second();
         let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
         let is_fresh = |it: &&HeldKeys| {
@@ -113,7 +117,9 @@ impl CredentialCache {
         }
 
         let answer = if self.sources.may_use_metadata {
-            self.ask_metadata()?
+            let read = self.sources.metadata_reader()?;
+            let role = read("iam/security-credentials/")?;
+            read(&format!("iam/security-credentials/{}", role.trim()))?
         } else {
             let endpoint = ContainerEndpoint::of(&self.sources.environment)?;
             self.ask_container(&endpoint.ok_or_else(|| BucketError::Refused(NO_KEYS.to_owned()))?)?
@@ -157,39 +163,34 @@ impl CredentialCache {
         let request = request.config().timeout_global(Some(TIMEOUT)).max_redirects(0).build();
         read_answer("the container's endpoint", request.call())
     }
+}
 
-    /// Speaks IMDSv2.
-    fn ask_metadata(&self) -> Result<String, BucketError> {
+impl CredentialSources {
+    /// Asks the instance metadata service for the machine's region.
+    pub fn instance_region(&self) -> Result<String, BucketError> {
+        Ok(self.metadata_reader()?("placement/region")?.trim().to_owned())
+    }
+
+    /// Speaks IMDSv2. Returns a function that reads a path.
+    fn metadata_reader(&self) -> Result<impl Fn(&str) -> Result<String, BucketError>, BucketError> {
         const WHO: &str = "the instance metadata service";
-        let base = self
-            .variable("AWS_EC2_METADATA_SERVICE_ENDPOINT")
-            .unwrap_or(METADATA_URL)
-            .trim_end_matches('/');
-        let agent = (self.sources.connect)(None).map_err(BucketError::Refused)?;
+        let base = self.environment.get("AWS_EC2_METADATA_SERVICE_ENDPOINT");
+        let base = base.map_or(METADATA_URL, |url| url.trim()).trim_end_matches('/');
+        let agent = (self.connect)(None).map_err(BucketError::Refused)?;
         let request = agent
             .put(format!("{base}/latest/api/token"))
             .header("x-aws-ec2-metadata-token-ttl-seconds", "60");
         let token =
             read_answer(WHO, request.config().timeout_global(Some(TIMEOUT)).build().send_empty())?;
 
-        let get = |role: &str| {
-            let request =
-                agent.get(format!("{base}/latest/meta-data/iam/security-credentials/{role}"));
-            read_answer(
-                WHO,
-                request
-                    .header("x-aws-ec2-metadata-token", token.trim())
-                    .config()
-                    .timeout_global(Some(TIMEOUT))
-                    .build()
-                    .call(),
-            )
-        };
-        get(get("")?.trim())
+        Ok(move |path: &str| {
+            let request = agent
+                .get(format!("{base}/latest/meta-data/{path}"))
+                .header("x-aws-ec2-metadata-token", token.trim());
+            read_answer(WHO, request.config().timeout_global(Some(TIMEOUT)).build().call())
+        })
     }
-}
 
-impl CredentialSources {
     /// Reads the file with the keys, if one is named, and says whether it can be used.
     #[doc(hidden)]
     #[must_use]

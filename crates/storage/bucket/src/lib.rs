@@ -27,7 +27,7 @@ mod snapshot;
 mod target;
 mod writer;
 
-pub use credentials::CredentialSources;
+pub use credentials::{CredentialCache, CredentialSources};
 pub use download::{Download, DownloadReport};
 pub use error::BucketError;
 pub use eviction::{DiskPolicy, count_evicted, fetch_segment};

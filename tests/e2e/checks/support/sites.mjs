@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer as createHttpServer } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import { createServer as createTcpServer } from "node:net";
-import { gzipSync } from "node:zlib";
+import { deflateRawSync, deflateSync, gzipSync } from "node:zlib";
 
 /** Nothing listens there. */
 export const CLOSED_PORT = 1;
@@ -31,6 +31,9 @@ const PAGES = {
   "needs-cookie": ({ request, response }) => response.writeHead(request.headers.cookie === "s=1" ? 200 : 403).end(),
   capitals: ({ request, response }) => response.writeHead(request.rawHeaders.includes("User-Agent") ? 200 : 400).end(),
   gzip: ({ response }) => response.writeHead(200, { "content-encoding": "gzip" }).end(gzipSync(PAGE)),
+  xgzip: ({ response }) => response.writeHead(200, { "content-encoding": "X-Gzip" }).end(gzipSync(PAGE)),
+  zlib: ({ response }) => response.writeHead(200, { "content-encoding": "deflate" }).end(deflateSync(PAGE)),
+  deflate: ({ response }) => response.writeHead(200, { "content-encoding": "deflate" }).end(deflateRawSync(PAGE)),
   split({ response }) {
     response.write("<h1>Welco");
     setTimeout(() => response.end("me back</h1>"), 200);

@@ -1818,6 +1818,10 @@ export interface ChannelList {
    */
   is_editable: boolean;
   /**
+   * How many alerts fire that the filter of no added channel accepts. It is 0 if an alertmanager.yml has channels.
+   */
+  unrouted_alerts: number;
+  /**
    * Present while sending is off, as after a restore.
    */
   why_not_sending?: string | null;

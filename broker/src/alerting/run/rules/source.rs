@@ -27,7 +27,7 @@ use strobe_rules::log_rules::{KeywordWatch, query_logs};
 use strobe_rules::rule_file::{RecordingRules, RuleDefinition, RuleGroup};
 use strobe_rules::rule_state::{DataOutage, QueryAnswer, RecordedSample, RuleDataSource};
 use strobe_store::RemoteSeries;
-use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, LABELS_MAX};
+use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, SERIES_LABELS_MAX};
 use strobe_wire::schema::Labels;
 
 /// The parts of the broker that rules are evaluated with.
@@ -214,7 +214,7 @@ impl RuleDataSource for BrokerDataSource<'_> {
         match oversized.into_iter().find(|sample| !is_alert(sample)) {
             None => Ok(()),
             Some(sample) => Err(format!(
-                "a series of {} has more than {LABELS_MAX} labels, or one that is too long",
+                "a series of {} has more than {SERIES_LABELS_MAX} labels, or one that is too long",
                 sample.labels.value(NAME)
             )),
         }
@@ -313,7 +313,7 @@ impl RuleEnvironment {
 
 fn fits_the_store(sample: &RecordedSample) -> bool {
     let mut labels = sample.labels.iter();
-    labels.len() <= LABELS_MAX
+    labels.len() <= SERIES_LABELS_MAX
         && labels.all(|(name, value)| {
             name.len() <= LABEL_NAME_BYTES_MAX && value.len() <= LABEL_VALUE_BYTES_MAX
         })

@@ -13,7 +13,7 @@ use strobe_wire::logs::LogLabel;
 /// # Errors
 /// The query is malformed, invalid or over a limit.
 pub fn parse(text: &str) -> Result<LogQlExpr, ParseError> {
-    let mut cursor = TokenCursor::new(text)?;
+    let mut cursor = cursor_within_budget(text)?;
     let first = (0..).map(|ahead| cursor.peek(ahead)).find(|token| *token != "(");
     if first != Some("{") {
         let expr = metric_parser::metric_expr(&mut cursor)?;
@@ -36,10 +36,18 @@ pub fn parse(text: &str) -> Result<LogQlExpr, ParseError> {
 /// # Errors
 /// The text is anything else.
 pub fn parse_selector(text: &str) -> Result<Vec<LabelMatcher>, ParseError> {
-    let mut cursor = TokenCursor::new(text)?;
+    let mut cursor = cursor_within_budget(text)?;
     let matchers = cursor.matchers()?;
     cursor.expect_end("the end: only label matchers are supported here")?;
     Ok(matchers)
+}
+
+fn cursor_within_budget(text: &str) -> Result<TokenCursor<'_>, ParseError> {
+    let cursor = TokenCursor::new(text)?;
+    match strobe_promql::query_pattern_excess(text) {
+        Some(why) => Err(cursor.error_at(0, &why)),
+        None => Ok(cursor),
+    }
 }
 
 /// Parses a stream's labels, such as `{job="api"}`. Returns those with a value, sorted by name.

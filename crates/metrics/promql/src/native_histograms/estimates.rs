@@ -35,9 +35,13 @@ pub(crate) fn fraction(histogram: &NativeHistogram, range: &Range<f64>) -> f64 {
     if range.is_empty() {
         return 0.0;
     }
-    let within = bounded_buckets(histogram)
-        .map(|it| it.count * (share_below(&it, range.end) - share_below(&it, range.start)));
-    within.sum::<f64>() / histogram.count
+
+    // Classic buckets may fall, so that one has more observations than there are in all.
+    let rank = |value: f64| {
+        let below = bounded_buckets(histogram).map(|it| it.count * share_below(&it, value));
+        below.sum::<f64>().min(histogram.count)
+    };
+    (rank(range.end) - rank(range.start)) / histogram.count
 }
 
 pub(crate) fn variance(histogram: &NativeHistogram) -> f64 {

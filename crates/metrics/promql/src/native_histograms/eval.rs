@@ -1,34 +1,31 @@
 //! Evaluates the expressions whose values may be native histograms, one series at a time.
 
+use super::handles::HistogramTable;
 use super::rows::{HistogramSeries, regroup_histograms};
-use super::{ADVICE, with_empty_part};
+use super::windows::HISTOGRAM_WINDOWS;
+use super::with_empty_part;
 use crate::aggregate::{Aggregation, aggregate, group_labels};
 use crate::binary::merge_equal_labels;
-use crate::call_arguments::range_argument;
 use crate::context::Evaluation;
 use crate::error::QueryError;
 use crate::memory::HeldBytes;
 use crate::pieces::LeafPiece;
-use crate::range_functions::{RangeFunction, extrapolation};
 use crate::read_plan::ScannedColumn;
 use crate::reduce::{LeafReduction, StepReducer};
 use crate::selector::HistogramParts;
-use crate::summaries::{ChangeSummary, MetricKind};
-use crate::syntax::{matchers, millis, without_parens};
+use crate::syntax::{matchers, without_parens};
 use crate::value::{
-    ABSENT, RawSeries, Sample, SeriesLabels, StepGrid, Vector, drop_empty, drop_names, map_samples,
-    seconds,
+    ABSENT, ExpressionValue, RawSeries, SeriesLabels, StepGrid, Vector, drop_empty, drop_names,
 };
-use crate::windows::SampleWindow;
-use promql_parser::parser::token::{T_AVG, T_DIV, T_MUL, T_SUM};
+use promql_parser::parser::token::{T_AVG, T_LIMIT_RATIO, T_LIMITK, T_SUM};
 use promql_parser::parser::value::ValueType;
-use promql_parser::parser::{AggregateExpr, BinaryExpr, Expr, VectorSelector};
+use promql_parser::parser::{AggregateExpr, Expr, VectorSelector};
 use std::collections::BTreeMap;
-use std::num::NonZeroUsize;
-use strobe_formats::native_histogram::{
-    HistogramPart, NativeHistogram, PART_LABEL, TimedHistogram,
-};
+use strobe_formats::native_histogram::{HistogramPart, NativeHistogram, PART_LABEL};
 use strobe_store::{MatchOp, Store};
+
+/// Receives the histograms of an expression. It may get the same labels again, with other steps.
+pub(super) type HistogramVisitor<'a> = dyn FnMut(HistogramSteps) -> Result<(), QueryError> + 'a;
 
 /// One series over all steps.
 pub(super) struct HistogramSteps {
@@ -51,56 +48,41 @@ impl Evaluation<'_> {
         &self,
         expr: &Expr,
         steps: StepGrid,
-        visit: &mut dyn FnMut(HistogramSteps) -> Result<(), QueryError>,
+        visit: &mut HistogramVisitor<'_>,
     ) -> Result<Vector, QueryError> {
-        let what = match without_parens(expr) {
+        let table = HistogramTable::new(self, steps);
+        match without_parens(expr) {
+            other if !passes_histograms(other) => self.vector(other, steps),
             Expr::VectorSelector(selector) => {
-                return self.histogram_leaf(selector, StepReducer::Newest, steps, visit);
+                self.histogram_leaf(selector, StepReducer::Newest, steps, visit)
             }
-            Expr::Call(call) if FUNCTIONS.contains(&call.func.name) => {
-                match range_argument(call)? {
-                    Expr::MatrixSelector(matrix) => {
-                        let function = RangeFunction::named(call.func.name)
-                            .expect("`FUNCTIONS` are range functions");
-                        let range_ms = millis(matrix.range)?;
-                        let reducer =
-                            StepReducer::Window { function, range_ms, parameters: Vec::new() };
-                        return self.histogram_leaf(&matrix.vs, reducer, steps, visit);
-                    }
-                    _ => "a subquery".to_owned(),
+            Expr::Unary(unary) => self.negate_histograms(&unary.expr, steps, visit),
+            Expr::Binary(binary) => self.combine_histograms(binary, steps, visit),
+            Expr::Aggregate(it) if matches!(it.op.id(), T_SUM | T_AVG) => {
+                self.sum_histograms(it, steps, visit)
+            }
+            Expr::Aggregate(it) => {
+                let kept = self.aggregate(it, steps, Some(table.vector(&it.expr)?))?;
+                table.finish(kept, visit)
+            }
+            Expr::Call(call) if HISTOGRAM_WINDOWS.contains(&call.func.name) => {
+                self.histogram_windows(call, steps, visit)
+            }
+            Expr::Call(call) if let Some(argument) = call.args.args.first() => {
+                match self.call_on(call, steps, Some(&table.vector(argument)?))? {
+                    ExpressionValue::Vector(relabeled) => table.finish(relabeled, visit),
+                    _ => Err(QueryError::Internal("a function of labels gave no vector")),
                 }
             }
-            Expr::Aggregate(it) if matches!(it.op.id(), T_SUM | T_AVG) => {
-                return self.sum_histograms(it, steps, visit);
-            }
-            Expr::Binary(it) => {
-                let [vector, scalar] = scaled_operands(it)
-                    .ok_or_else(|| unsupported(&format!("the operator {}", it.op)))?;
-                let numbers = self.scalar(scalar, steps)?;
-                let floats = self.each_histogram(vector, steps, &mut |mut series| {
-                    for (histogram, number) in series.by_step.iter_mut().zip(&numbers) {
-                        let factor = if it.op.id() == T_DIV { number.recip() } else { *number };
-                        *histogram = histogram.take().map(|it| it.times(factor));
-                    }
-                    visit(HistogramSteps { labels: series.labels.without_name(), ..series })
-                })?;
-                let scale = |value, step: usize| {
-                    if it.op.id() == T_DIV { value / numbers[step] } else { value * numbers[step] }
-                };
-                return merge_equal_labels(drop_names(map_samples(floats, scale)), &self.meter);
-            }
-            Expr::Call(call) => format!("{}()", call.func.name),
-            Expr::Aggregate(it) => format!("{}()", it.op),
-            _ => "this expression".to_owned(),
-        };
-        Err(unsupported(&what))
+            other => self.vector(other, steps),
+        }
     }
 
     fn sum_histograms(
         &self,
         expr: &AggregateExpr,
         steps: StepGrid,
-        visit: &mut dyn FnMut(HistogramSteps) -> Result<(), QueryError>,
+        visit: &mut HistogramVisitor<'_>,
     ) -> Result<Vector, QueryError> {
         let mut groups = BTreeMap::new();
         let floats = self.each_histogram(&expr.expr, steps, &mut |series| {
@@ -149,12 +131,12 @@ impl Evaluation<'_> {
     }
 
     /// A series is visited once for each piece in which it has values, each time with all steps.
-    fn histogram_leaf(
+    pub(super) fn histogram_leaf(
         &self,
         selector: &VectorSelector,
         reducer: StepReducer,
         steps: StepGrid,
-        visit: &mut dyn FnMut(HistogramSteps) -> Result<(), QueryError>,
+        visit: &mut HistogramVisitor<'_>,
     ) -> Result<Vector, QueryError> {
         let timing = self.timing(steps, selector.at.as_ref(), selector.offset.as_ref())?;
         let leaf = LeafReduction { timing, reducer };
@@ -213,47 +195,25 @@ impl Evaluation<'_> {
     fn histograms_of_samples(
         &self,
         piece: &LeafPiece,
-        visit: &mut dyn FnMut(HistogramSteps) -> Result<(), QueryError>,
+        visit: &mut HistogramVisitor<'_>,
     ) -> Result<(), QueryError> {
-        let function = match piece.leaf.reducer {
-            StepReducer::Window { function, .. } => Some(function.name),
-            StepReducer::Newest | StepReducer::NewestTime => None,
-        };
-
         for mut series in regroup_histograms(self.read_parts(piece)?) {
             self.drop_inconsistent(&mut series);
-            let HistogramSeries { labels, mut rows, .. } = series;
-            rows.retain(|row| function.is_none() || !row.histogram.is_stale());
-            let resets = Vec::from_iter(
-                rows.array_windows().map(|[a, b]| b.histogram.is_reset_from(&a.histogram)),
-            );
-
-            let by_step = self.histogram_steps(piece, |step| {
-                let window = piece.leaf.empty_window(step);
-                let first_ms = self.version.first_ms(window.start_ms);
-                let first = rows.partition_point(|row| row.at_ms < first_ms);
-                let end = rows.partition_point(|row| row.at_ms <= window.end_ms);
-                if first >= end {
-                    return Ok(None);
-                }
-                self.meter.spend(end - first)?;
-                let function = function.unwrap_or("last_over_time");
-                over_window(function, &rows[first..end], &resets[first..end - 1], &window)
-            })?;
-            visit(HistogramSteps { labels, by_step })?;
+            let by_step = self.reduce_histograms(series.rows, &piece.leaf)?;
+            visit(HistogramSteps { labels: series.labels, by_step })?;
         }
         Ok(())
     }
 
-    /// Computes one series at each step of a piece, within the query's memory.
+    /// Computes one series at each step, within the query's memory.
     pub(super) fn histogram_steps(
         &self,
-        piece: &LeafPiece,
+        step_count: usize,
         at_step: impl Fn(usize) -> Result<Option<NativeHistogram>, QueryError>,
     ) -> Result<Vec<Option<NativeHistogram>>, QueryError> {
-        let mut by_step = Vec::with_capacity(piece.steps.len());
+        let mut by_step = Vec::with_capacity(step_count);
         let mut held_bytes = 0;
-        for step in 0..piece.steps.len() {
+        for step in 0..step_count {
             let value = at_step(step)?;
             let bytes = value.as_ref().map_or(0, NativeHistogram::bytes);
             held_bytes += bytes;
@@ -293,16 +253,15 @@ impl Evaluation<'_> {
     }
 }
 
-/// Returns whether [`Evaluation::each_histogram`] computes this node of an expression.
+/// Returns whether the value of an expression may have histograms, if its operands have.
 pub(super) fn passes_histograms(expr: &Expr) -> bool {
     match without_parens(expr) {
         Expr::VectorSelector(_) => true,
+        Expr::Unary(_) | Expr::Binary(_) => expr.value_type() == ValueType::Vector,
         Expr::Call(call) => {
-            FUNCTIONS.contains(&call.func.name)
-                && matches!(range_argument(call), Ok(Expr::MatrixSelector(_)))
+            HISTOGRAM_WINDOWS.contains(&call.func.name) || LABEL_FUNCTIONS.contains(&call.func.name)
         }
-        Expr::Aggregate(aggregate) => matches!(aggregate.op.id(), T_SUM | T_AVG),
-        Expr::Binary(binary) => scaled_operands(binary).is_some(),
+        Expr::Aggregate(it) => matches!(it.op.id(), T_SUM | T_AVG | T_LIMITK | T_LIMIT_RATIO),
         _ => false,
     }
 }
@@ -323,60 +282,10 @@ pub(super) fn warn_of_imbalance(store: &Store, labels: &SeriesLabels) {
         labels.value(crate::value::NAME)));
 }
 
-/// `resets` says for each row but the last whether a reset follows it.
-fn over_window(
-    function: &str,
-    rows: &[TimedHistogram],
-    resets: &[bool],
-    window: &SampleWindow<'_>,
-) -> Result<Option<NativeHistogram>, QueryError> {
-    if function == "last_over_time" {
-        return Ok(rows.last().map(|row| row.histogram.clone()).filter(|it| !it.is_stale()));
-    }
-    let skipped = if function == "irate" { rows.len().saturating_sub(2) } else { 0 };
-    let rows = &rows[skipped..];
-    let [first, .., last] = rows else { return Ok(None) };
-
-    let mut change = last.histogram.clone();
-    let mut lost_in_resets = 0.0;
-    for (row, _) in rows.iter().zip(&resets[skipped..]).filter(|it| *it.1 && function != "delta") {
-        add(&mut change, &row.histogram)?;
-        lost_in_resets += row.histogram.count;
-    }
-    add(&mut change, &first.histogram.clone().times(-1.0))?;
-    if function == "irate" {
-        return Ok(Some(change.times(seconds(last.at_ms - first.at_ms).recip())));
-    }
-
-    // All buckets are extrapolated as the count is.
-    let [first, last] =
-        [first, last].map(|row| Sample { at_ms: row.at_ms, value: row.histogram.count });
-    let counts = ChangeSummary {
-        count: NonZeroUsize::new(rows.len()).expect("there are two"),
-        first,
-        last,
-        lost_in_resets,
-    };
-    let kind = if function == "delta" { MetricKind::Gauge } else { MetricKind::Counter };
-    let divisor = if function == "rate" { seconds(window.end_ms - window.start_ms) } else { 1.0 };
-    Ok(extrapolation(&counts, window, kind).map(|it| change.times(it.factor / divisor)))
-}
-
-fn unsupported(what: &str) -> QueryError {
-    QueryError::Execution(format!("{what} is not supported on a native histogram: {ADVICE}"))
-}
-
 pub(super) fn add(sum: &mut NativeHistogram, other: &NativeHistogram) -> Result<(), QueryError> {
     sum.add(other).map_err(|why| QueryError::Execution(why.to_string()))
 }
 
-/// Returns the vector and the scalar of `v * s`, `s * v` or `v / s`.
-fn scaled_operands(expr: &BinaryExpr) -> Option<[&Expr; 2]> {
-    match (expr.lhs.value_type(), expr.op.id(), expr.rhs.value_type()) {
-        (ValueType::Vector, T_MUL | T_DIV, ValueType::Scalar) => Some([&expr.lhs, &expr.rhs]),
-        (ValueType::Scalar, T_MUL, ValueType::Vector) => Some([&expr.rhs, &expr.lhs]),
-        _ => None,
-    }
-}
-
-const FUNCTIONS: [&str; 5] = ["rate", "increase", "irate", "delta", "last_over_time"];
+/// The functions that look at no value.
+const LABEL_FUNCTIONS: [&str; 5] =
+    ["info", "label_join", "label_replace", "sort_by_label", "sort_by_label_desc"];

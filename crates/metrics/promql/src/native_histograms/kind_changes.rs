@@ -40,8 +40,7 @@ impl Evaluation<'_> {
             return Ok(changes);
         }
 
-        let is_rate =
-            matches!(leaf.reducer, StepReducer::Window { function, .. } if !function.keeps_name());
+        let is_rate = matches!(leaf.reducer, StepReducer::Window { function, .. } if function.name != "last_over_time");
         let counts = LabelMatcher {
             name: PART_LABEL.to_owned(),
             op: MatchOp::Equal,
@@ -68,8 +67,7 @@ impl Evaluation<'_> {
                 }
             }
             if is_rate && !displaced.floats.is_empty() {
-                let metric = histogram.labels.value(NAME);
-                self.notes.add(&format!("PromQL warning: encountered a mix of histograms and floats for metric name {metric:?}"));
+                self.warn_of_mixture(histogram.labels.value(NAME));
             }
             changes.insert(histogram.labels, displaced);
         }

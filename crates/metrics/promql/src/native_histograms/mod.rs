@@ -4,19 +4,22 @@
 //! the query as a whole, then evaluates its operand again as histograms. So other queries pay almost nothing, and no
 //! bucket is ever taken for a number.
 //!
-//! A metric may have both kinds. Its floats then go through the same functions beside the histograms. An operation that
-//! takes no histograms gets only the floats, with a warning.
+//! A node that gives only numbers ends that failure itself: see [`numbers`]. A metric may have both kinds, and its floats
+//! then go through the same operations beside the histograms.
 
 mod estimates;
 mod eval;
+mod handles;
 mod kind_changes;
+mod numbers;
+mod operators;
 mod rollups;
 mod rows;
+mod windows;
 
 pub(crate) use estimates::{fraction, quantile, variance};
-pub use rows::{HistogramSeries, regroup_histograms};
+pub use rows::{HistogramSeries, regroup_histograms, regroup_histograms_in_order};
 
-use crate::aggregate::{Aggregation, aggregate, fold_equal_labels};
 use crate::binary::merge_equal_labels;
 use crate::call_arguments::FunctionCall;
 use crate::context::{Evaluation, HistogramUse};
@@ -24,17 +27,14 @@ use crate::error::QueryError;
 use crate::memory::HeldBytes;
 use crate::peers::{PeerSelection, PeerSelectionResult};
 use crate::step_values::StepValues;
-use crate::syntax::operands;
-use crate::value::{ExpressionValue, NAME, StepGrid, StepSeries, Vector};
+use crate::value::{ExpressionValue, NAME, RawSeries, StepGrid, StepSeries, Vector};
+use eval::HistogramSteps;
 use foldhash::HashSet;
-use promql_parser::label::{MatchOp as ParsedOp, Matcher};
 use promql_parser::parser::Expr;
-use promql_parser::parser::token::{T_COUNT, T_GROUP};
-use regex::Regex;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use strobe_formats::native_histogram::{NativeHistogram, PART_LABEL};
-use strobe_store::{LabelMatcher, MatchOp, PageDepth, SelectedPart};
+use strobe_store::{LabelMatcher, MatchOp, PageDepth, SelectedPart, TimeRange};
 use strobe_wire::sync::lock;
 
 /// What has become of the operand of a histogram function.
@@ -68,17 +68,8 @@ impl FunctionCall<'_> {
         let mut value_count = 0;
         let floats =
             self.evaluation.each_histogram(self.argument(index)?, self.steps, &mut |series| {
-                let mut values = StepValues::default();
-                for (step, histogram) in series.samples() {
-                    *values.slot(step) = compute(histogram, step);
-                }
-                value_count += values.stored.len();
-                meter.check_vector_size(value_count)?;
-
-                let series = StepSeries { values, labels: series.labels };
-                meter.memory.charge(series.bytes())?;
-                out.push(series);
-                Ok(())
+                value_count += self.evaluation.push_numbers(&mut out, series, &compute)?;
+                meter.check_vector_size(value_count)
             })?;
         Ok(HistogramOperand { computed: out, floats })
     }
@@ -105,10 +96,21 @@ impl Evaluation<'_> {
             floats => return floats,
         };
         self.meter.memory.settle(held, 0)?;
-        if !self.histograms.may_be_result {
-            return self.floats_of_mixture(refusal, || self.eval(expr, steps));
-        }
         self.histograms.forget_refusal();
+        if !self.histograms.may_be_result {
+            // An operator may still leave nothing but floats, as in `x and h`.
+            let floats = self.each_histogram(expr, steps, &mut |_| {
+                self.histograms.was_refused.store(true, Ordering::Relaxed);
+                Err(QueryError::Execution(refusal.to_string()))
+            });
+            return match floats {
+                Err(_) if self.histograms.was_refused.load(Ordering::Relaxed) => {
+                    self.meter.memory.settle(held, 0)?;
+                    self.floats_of_mixture(refusal, || self.eval(expr, steps))
+                }
+                floats => floats.map(ExpressionValue::Vector),
+            };
+        }
 
         let mut out = Vector::new();
         let mut value_count = 0;
@@ -136,77 +138,45 @@ impl Evaluation<'_> {
         merge_equal_labels(out, &self.meter).map(ExpressionValue::Vector)
     }
 
-    /// Evaluates again what has failed at a histogram, if it only asks whether samples exist. The counts tell that.
-    pub(crate) fn retry_with_counts(
+    /// Reads the samples of a range selector that is the result of a query, like [`Self::eval_result`].
+    pub(crate) fn read_result(
         &self,
-        expr: &Expr,
-        steps: StepGrid,
-        error: QueryError,
-    ) -> Result<ExpressionValue, QueryError> {
-        let ignores_values = match expr {
-            Expr::Aggregate(it) => matches!(it.op.id(), T_COUNT | T_GROUP),
-            Expr::Call(it) => PRESENCE_FUNCTIONS.contains(&it.func.name),
-            _ => false,
-        };
-        if !ignores_values || !self.histograms.was_refused.load(Ordering::Relaxed) {
-            return Err(error);
+        matchers: &[LabelMatcher],
+        range: TimeRange,
+    ) -> Result<Vec<RawSeries>, QueryError> {
+        let read = || self.read_raw(matchers, range);
+        match read() {
+            Err(_) if self.histograms.may_be_result && self.histograms.take_refusal() => {
+                self.notes.set_returns_histograms();
+                let mut all =
+                    self.read_raw(&with_empty_part(matchers, MatchOp::NotEqual), range)?;
+                all.extend(self.read_raw(&with_empty_part(matchers, MatchOp::Equal), range)?);
+                Ok(all)
+            }
+            floats => floats.or_else(|why| self.floats_of_mixture(why, read)),
         }
-
-        let mut expr = expr.clone();
-        let selector = match operands(&mut expr).pop() {
-            Some(Expr::VectorSelector(selector)) => selector,
-            Some(Expr::MatrixSelector(matrix)) => &mut matrix.vs,
-            _ => return Err(error),
-        };
-        let pattern = "|count";
-        selector.matchers.matchers.push(Matcher::new(
-            ParsedOp::Re(Regex::new(pattern).expect("it is valid")),
-            PART_LABEL,
-            pattern,
-        ));
-        self.histograms.forget_refusal();
-
-        // A series that has changed its kind is stored as two, and counts as one.
-        let as_one = |expr: &Expr, aggregation| {
-            let mut vector = self.vector(expr, steps)?;
-            vector.iter_mut().for_each(|series| series.labels.set(PART_LABEL, String::new()));
-            fold_equal_labels(aggregation, vector, &self.meter)
-        };
-        let vector = match &expr {
-            Expr::Aggregate(outer) => {
-                let aggregation =
-                    if outer.op.id() == T_COUNT { Aggregation::Count } else { Aggregation::Group };
-                aggregate(
-                    aggregation,
-                    as_one(&outer.expr, Aggregation::Group)?,
-                    outer.modifier.as_ref(),
-                    &[],
-                    &self.meter,
-                )
-            }
-            Expr::Call(call) if call.func.name == "count_over_time" => {
-                as_one(&expr, Aggregation::Sum)
-            }
-            _ => as_one(&expr, Aggregation::Max),
-        };
-        vector.map(ExpressionValue::Vector)
     }
 
-    /// Evaluates again what has failed at a metric of both kinds, unless it can be computed for histograms too.
-    pub(crate) fn retry_with_floats(
+    /// Adds a series with a number for each histogram. Returns how many values it holds.
+    fn push_numbers(
         &self,
-        expr: &Expr,
-        steps: StepGrid,
-        error: QueryError,
-    ) -> Result<ExpressionValue, QueryError> {
-        if eval::passes_histograms(expr) || self.histograms.is_in_function.load(Ordering::Relaxed) {
-            return Err(error);
+        out: &mut Vector,
+        series: HistogramSteps,
+        compute: impl Fn(&NativeHistogram, usize) -> f64,
+    ) -> Result<usize, QueryError> {
+        let mut values = StepValues::default();
+        for (step, histogram) in series.samples() {
+            *values.slot(step) = compute(histogram, step);
         }
-        self.floats_of_mixture(error, || self.eval(expr, steps))
+        let value_count = values.stored.len();
+        let series = StepSeries { values, labels: series.labels };
+        self.meter.memory.charge(series.bytes())?;
+        out.push(series);
+        Ok(value_count)
     }
 
     /// Calls `read` with histograms left out, if `error` is the refusal of a selection that had floats too.
-    pub(crate) fn floats_of_mixture<T>(
+    fn floats_of_mixture<T>(
         &self,
         error: QueryError,
         read: impl FnOnce() -> Result<T, QueryError>,
@@ -300,6 +270,4 @@ fn with_empty_part(matchers: &[LabelMatcher], op: MatchOp) -> Vec<LabelMatcher> 
     [matchers, &[LabelMatcher { name: PART_LABEL.to_owned(), op, value: String::new() }]].concat()
 }
 
-const PRESENCE_FUNCTIONS: [&str; 5] =
-    ["absent", "absent_over_time", "count_over_time", "present_over_time", "timestamp"];
 const ADVICE: &str = "make it a number first, as in histogram_count(rate(x[5m])) or histogram_quantile(0.9, sum(rate(x[5m])))";

@@ -3,8 +3,9 @@
 //! Its count is estimated like any other number. The last histogram of each row then says how that count is spread
 //! over the buckets.
 
-use super::eval::{HistogramSteps, add, check_part, warn_of_imbalance};
+use super::eval::{HistogramSteps, HistogramVisitor, add, check_part, warn_of_imbalance};
 use super::rows::regroup_histograms;
+use super::windows::{COUNTING_WINDOWS, bare_count};
 use crate::context::Evaluation;
 use crate::error::QueryError;
 use crate::pieces::LeafPiece;
@@ -30,7 +31,7 @@ impl Evaluation<'_> {
         &self,
         piece: &LeafPiece,
         step_ms: i64,
-        visit: &mut dyn FnMut(HistogramSteps) -> Result<(), QueryError>,
+        visit: &mut HistogramVisitor<'_>,
     ) -> Result<(), QueryError> {
         let mut by_histogram: BTreeMap<SeriesLabels, Vec<_>> = BTreeMap::new();
         for (labels, rows) in self.read_merged_rows(piece, |_| true)? {
@@ -42,7 +43,7 @@ impl Evaluation<'_> {
 
         for (labels, parts) in by_histogram {
             let rows = self.histogram_rows(&labels, &parts, step_ms);
-            let by_step = self.histogram_steps(piece, |step| {
+            let by_step = self.histogram_steps(piece.steps.len(), |step| {
                 let frame = piece.leaf.empty_window(step);
                 let StepReducer::Window { function, .. } = piece.leaf.reducer else {
                     return Ok(rows.counts.newest(&frame).map(|sample| rows.held(sample)));
@@ -105,12 +106,24 @@ impl HistogramRows {
         window: &RollupWindow<'_>,
         count: f64,
     ) -> Result<Option<NativeHistogram>, QueryError> {
-        if function == "last_over_time" {
-            return Ok(Some(self.held(window.last_slice())));
+        match function {
+            "last_over_time" => return Ok(Some(self.held(window.last_slice()))),
+            "first_over_time" => return Ok(Some(self.held(window.first_slice()))),
+            "sum_over_time" | "avg_over_time" => {
+                let ends = [window.first_slice(), window.last_slice()];
+                let [first_at, last_at] = ends.map(|slice| self.position(slice.row));
+                let mut shape = NativeHistogram::default();
+                self.lasts[first_at..=last_at].iter().try_for_each(|it| add(&mut shape, it))?;
+                return Ok(Some(with_count(shape, count)));
+            }
+            _ if COUNTING_WINDOWS.contains(&function) => return Ok(Some(bare_count(count))),
+            _ => {}
         }
+
         let Some([first, last]) = window.changing_slices() else { return Ok(None) };
-        let first = if function == "irate" { last } else { first };
-        let breaks = if function == "delta" { &self.breaks[..1] } else { &self.breaks };
+        let is_gauge = matches!(function, "delta" | "idelta");
+        let first = if matches!(function, "irate" | "idelta") { last } else { first };
+        let breaks = if is_gauge { &self.breaks[..1] } else { &self.breaks };
 
         let (first_at, last_at) = (self.position(first.row), self.position(last.row));
         let mut change = self.change_in(last_at..last_at + 1, breaks)?.times(last.share());
@@ -123,7 +136,9 @@ impl HistogramRows {
         }
 
         // Buckets of a gauge may move while its count does not, so there is nothing to scale them by.
-        if function != "delta" {
+        if function == "idelta" {
+            change = change.times((last.count() as f64).recip());
+        } else if !is_gauge {
             let shape = if change.count > 0.0 { change } else { self.lasts[last_at].clone() };
             change = with_count(shape, count);
         }

@@ -29,6 +29,20 @@ pub fn regroup_histograms(all: Vec<RawSeries>) -> impl ExactSizeIterator<Item = 
     groups.into_iter().map(|(labels, parts)| assemble(labels, &parts))
 }
 
+/// Like [`regroup_histograms`], but keeps the order of an instant query's result.
+#[doc(hidden)]
+pub fn regroup_histograms_in_order(all: Vec<RawSeries>) -> Vec<HistogramSeries> {
+    let mut places: BTreeMap<SeriesLabels, usize> = BTreeMap::new();
+    for (place, raw) in all.iter().enumerate() {
+        let mut labels = raw.labels.clone();
+        labels.set(PART_LABEL, String::new());
+        places.entry(labels).or_insert(place);
+    }
+    let mut series = Vec::from_iter(regroup_histograms(all));
+    series.sort_by_cached_key(|series| places.get(&series.labels).copied());
+    series
+}
+
 fn assemble(labels: SeriesLabels, series: &[RawSeries]) -> HistogramSeries {
     #[derive(Default)]
     struct RowParts {

@@ -36,6 +36,9 @@ pub(crate) struct StepsQuestion {
     step_count: usize,
     at_ms: Option<i64>,
     offset_ms: i64,
+    /// A broker that does not know the field gives no answer, and its samples are fetched.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    lookback_ms: Option<i64>,
     is_version_3: bool,
     is_for_chart: bool,
     reducer: NamedReducer,
@@ -106,7 +109,7 @@ impl StepsQuestion {
         grouping: Option<PartialAggregation>,
         audience: QueryAudience,
     ) -> Self {
-        let LeafTiming { steps, at_ms, offset_ms, version, .. } = leaf.timing;
+        let LeafTiming { steps, at_ms, offset_ms, lookback_ms, version, .. } = leaf.timing;
         let reducer = match &leaf.reducer {
             StepReducer::Newest => NamedReducer::Newest,
             StepReducer::NewestTime => NamedReducer::NewestTime,
@@ -132,6 +135,7 @@ impl StepsQuestion {
             step_count: steps.count,
             at_ms,
             offset_ms,
+            lookback_ms,
             is_version_3: version == PromQlVersion::V3,
             is_for_chart: audience == QueryAudience::Chart,
             reducer,
@@ -162,12 +166,13 @@ impl StepsQuestion {
                 }
             }
         };
-        let Self { start_ms, step_ms, step_count, at_ms, offset_ms, .. } = *self;
+        let Self { start_ms, step_ms, step_count, at_ms, offset_ms, lookback_ms, .. } = *self;
         let steps = StepGrid { start_ms, step_ms, count: step_count };
         let timing = LeafTiming {
             steps,
             at_ms,
             offset_ms,
+            lookback_ms,
             version: evaluation.version,
             may_share_sums: true,
         };

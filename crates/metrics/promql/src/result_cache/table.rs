@@ -22,6 +22,7 @@ pub(super) struct ResultKey {
     is_version_3: bool,
     is_for_chart: bool,
     subquery_step_ms: Option<i64>,
+    lookback_ms: Option<i64>,
     step_ms: i64,
     /// How far the steps lie after multiples of the step.
     phase_ms: i64,
@@ -49,6 +50,7 @@ impl ResultKey {
             is_version_3: evaluation.version == PromQlVersion::V3,
             is_for_chart: evaluation.audience == QueryAudience::Chart,
             subquery_step_ms: evaluation.options.subquery_step_ms,
+            lookback_ms: evaluation.options.lookback_ms,
             step_ms,
             phase_ms: start_ms.rem_euclid(step_ms),
             count_log2: count.ilog2(),

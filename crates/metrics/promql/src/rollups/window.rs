@@ -86,6 +86,11 @@ impl<'a> RollupWindow<'a> {
         self.held_sample(self.at_least_one().last)
     }
 
+    /// Returns the first sample, as a slice of its row.
+    pub(crate) fn first_slice(&self) -> RowSlice<'a> {
+        self.timeline.sample(self.at_least_one().first)
+    }
+
     /// Returns the last sample, as a slice of its row.
     pub(crate) fn last_slice(&self) -> RowSlice<'a> {
         self.timeline.sample(self.at_least_one().last)

@@ -84,6 +84,34 @@ fn a_series_takes_memory_only_for_the_steps_of_its_life() {
 }
 
 #[test]
+fn a_long_window_is_split_if_it_does_not_fit_in_memory() {
+    let pods = PodStore::new("churn-long-window", Arrival::Backfilled);
+    let engine = pods.engine();
+    let query = "count(count by (pod) (max_over_time(cpu[6h])))";
+    let ask = |limits| engine.for_query().range(query, RANGE, 4000, &limits, Deadline::never());
+    let whole = ask(QueryLimits::usual()).unwrap();
+
+    let memory_max = engine.take_peak_bytes() / 2;
+    let split = ask(QueryLimits { memory_max, series_max: 1000, ..QueryLimits::usual() });
+    assert_eq!(split.unwrap(), whole);
+}
+
+#[test]
+fn indexes_that_are_made_ahead_give_the_same_answers() {
+    let [lazy, eager] =
+        ["churn-lazy", "churn-eager"].map(|name| PodStore::new(name, Arrival::Restarted));
+    let group_count = AtomicU64::new(0);
+    eager.store.index_ended_series(|| group_count.fetch_add(1, Ordering::Relaxed) < u64::MAX);
+    assert!(group_count.into_inner() > 0);
+
+    for query in SMALL_ANSWERS {
+        let [lazy, eager] =
+            [&lazy, &eager].map(|it| ask(&it.engine(), query, &QueryLimits::usual()));
+        assert!(are_close(&eager, &lazy), "{query}");
+    }
+}
+
+#[test]
 fn short_runs_of_a_long_query_may_read_rollups() {
     let pods = PodStore::new("churn-coarse", Arrival::Live);
     let engine = pods.engine().for_query();

@@ -1,10 +1,11 @@
 //! The `static_configs` and `*_sd_configs` of a job or of Alertmanagers.
 
 use super::printer::{Secrets, print_item};
-use super::{duration_ms, folder_of, keys, patterns};
+use super::{duration_ms, folder_of, keys, patterns, services};
 use crate::dialect::ScrapeDialect;
 use crate::groups::TargetGroup;
 use crate::kubernetes::config::KubeDiscovery;
+use crate::services::ServiceKind;
 use std::sync::Arc;
 use strobe_config::http_settings::HttpSettings;
 use strobe_config::yaml::{FileProblem, YamlNode};
@@ -27,6 +28,14 @@ pub enum DiscoveryKind {
     Dns { names: Vec<String>, record_type: String, port: u16 },
     Http { url: SecretUrl, http: HttpSettings },
     Kubernetes(KubeDiscovery),
+    Service { kind: ServiceKind, http: HttpSettings },
+}
+
+impl DiscoveryKind {
+    /// The sources of two services can be written the same, such as `{}`.
+    fn service_name(&self) -> Option<&'static str> {
+        if let Self::Service { kind, .. } = self { Some(kind.name()) } else { None }
+    }
 }
 
 impl DiscoveryConfig {
@@ -39,7 +48,8 @@ impl DiscoveryConfig {
         let mut all = Vec::new();
         let mut add = |node: &YamlNode, default_ms: i64, kind: DiscoveryKind| {
             let digest = xxhash_rust::xxh3::xxh3_64_with_seed(
-                (print_item(node, Secrets::Shown) + file).as_bytes(),
+                format!("{}{file}{:?}", print_item(node, Secrets::Shown), kind.service_name())
+                    .as_bytes(),
                 dialect as u64,
             );
             duration_ms(node, "refresh_interval").map(|ms| {
@@ -76,6 +86,19 @@ impl DiscoveryConfig {
                     ..KubeDiscovery::read(node, folder_of(file), warnings)?
                 }),
             )?;
+        }
+
+        // Alertmanagers are replicated to brokers that may not have the same sockets and credentials.
+        for reader in services::READERS.iter().filter(|_| parent.field("job_name").is_some()) {
+            for node in parent.list(reader.key)? {
+                reader.keys.check(node, warnings)?;
+                let http = HttpSettings::read(node, folder_of(file), warnings)?;
+                add(
+                    node,
+                    reader.refresh_ms,
+                    DiscoveryKind::Service { kind: (reader.read)(node)?, http },
+                )?;
+            }
         }
         Ok(all)
     }

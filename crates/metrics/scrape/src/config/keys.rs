@@ -34,7 +34,8 @@ impl SectionKeys {
             // Generated files spell out their defaults.
             let is_off = entry.value.items().is_ok_and(<[_]>::is_empty)
                 || matches!(entry.value.text(), Ok("" | "0" | "0s" | "false"));
-            if let Some(effect) = unsupported(entry.name()).filter(|_| !is_off) {
+            let is_supported = self.keys.contains(&SERVICES) && is_service_discovery(entry.name());
+            if let Some(effect) = unsupported(entry.name()).filter(|_| !is_off && !is_supported) {
                 warnings.push(
                     entry.key.problem(format!("`{}` is not supported: {effect}", entry.name())),
                 );
@@ -87,16 +88,17 @@ fn unsupported(key: &str) -> Option<&'static str> {
         "remote_read" => "queries read only Strobe's samples",
         "storage" => "set retention with broker.retention",
         "runtime" | "tracing" => "it has no effect",
-        "otlp" => "promote resource attributes with broker.otlp_promote",
         "query_log_file" | "scrape_failure_log_file" => "the file is not written",
         "rule_query_offset" => "set `query_offset` in each rule group",
         "sigv4" | "azuread" | "google_iam" => "requests are not signed",
-        "convert_classic_histograms_to_nhcb" => "classic histograms stay as they are",
+        "convert_classic_histograms_to_nhcb" | "convert_histograms_to_nhcb" => {
+            "classic histograms stay as they are"
+        }
         "native_histogram_bucket_limit" | "native_histogram_min_bucket_factor" => {
             "a native histogram has up to 8 buckets for each power of two"
         }
         _ if is_other_discovery(key) => {
-            "its targets are missing; use static, file, DNS, HTTP or Kubernetes discovery"
+            "its targets are missing; use static, file, DNS, HTTP or Kubernetes discovery, or in a job Docker, Consul or EC2"
         }
         _ => return None,
     })
@@ -104,6 +106,11 @@ fn unsupported(key: &str) -> Option<&'static str> {
 
 pub(super) fn is_other_discovery(key: &str) -> bool {
     key.ends_with("_sd_configs") && !DISCOVERY.split(' ').any(|known| known == key)
+}
+
+/// These use the broker's sockets and credentials, so only a job of its own file may have them.
+pub(super) fn is_service_discovery(key: &str) -> bool {
+    SERVICES.split(' ').any(|known| known == key)
 }
 
 pub(super) const ROOT: SectionKeys = SectionKeys {
@@ -131,6 +138,7 @@ pub(super) const JOB: SectionKeys = SectionKeys {
         "metric_relabel_configs track_timestamps_staleness enable_compression fallback_scrape_protocol",
         "scrape_classic_histograms native_histogram_bucket_limit native_histogram_min_bucket_factor",
         DISCOVERY,
+        SERVICES,
         INHERITED,
     ],
     has_http: true,
@@ -169,6 +177,37 @@ pub(super) const KUBERNETES: SectionKeys = SectionKeys {
     has_http: true,
 };
 
+pub(super) const DOCKER: SectionKeys = SectionKeys {
+    name: "`docker_sd_configs`",
+    keys: &["host port host_networking_host match_first_network filters refresh_interval"],
+    has_http: true,
+};
+pub(super) const CONSUL: SectionKeys = SectionKeys {
+    name: "`consul_sd_configs`",
+    keys: &[
+        "server scheme path_prefix token username password datacenter namespace partition services",
+        "tags node_meta filter health_filter tag_separator allow_stale refresh_interval",
+    ],
+    has_http: true,
+};
+pub(super) const EC2: SectionKeys = SectionKeys {
+    name: "`ec2_sd_configs`",
+    keys: &[
+        "region endpoint access_key secret_key profile role_arn external_id port filters refresh_interval",
+    ],
+    has_http: true,
+};
+pub(super) const OTLP: SectionKeys = SectionKeys {
+    name: "`otlp`",
+    keys: &[
+        "promote_resource_attributes promote_all_resource_attributes ignore_resource_attributes",
+        "translation_strategy keep_identifying_resource_attributes convert_histograms_to_nhcb",
+        "promote_scope_metadata label_name_underscore_sanitization label_name_preserve_multiple_underscores",
+    ],
+    has_http: false,
+};
+
+const SERVICES: &str = "docker_sd_configs consul_sd_configs ec2_sd_configs";
 const DISCOVERY: &str =
     "static_configs file_sd_configs dns_sd_configs http_sd_configs kubernetes_sd_configs";
 const INHERITED: &str = "scrape_interval scrape_timeout scrape_protocols body_size_limit sample_limit target_limit

@@ -3,9 +3,11 @@
 mod discovery;
 mod job;
 mod keys;
+mod otlp;
 mod printer;
 mod protocols;
 mod receiver;
+mod services;
 
 pub use discovery::{DiscoveryConfig, DiscoveryKind};
 pub use job::{AlertmanagerGroup, ScrapeJob, ScrapeLimits};
@@ -19,6 +21,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use strobe_config::labels::LabelSet;
 use strobe_config::yaml::{self, FileProblem, YamlNode};
+use strobe_formats::otlp_metrics::OtlpTranslation;
 
 /// A checked file. The caller passes each match of `job_patterns` to [`Self::add_job_file`].
 #[derive(Debug)]
@@ -31,6 +34,7 @@ pub struct PrometheusConfig {
     pub alertmanagers: Vec<AlertmanagerGroup>,
     pub alert_relabeling: Vec<RelabelRule>,
     pub remote_write: Vec<Arc<ReceiverConfig>>,
+    pub otlp: OtlpTranslation,
     pub warnings: Vec<FileProblem>,
     dialect: ScrapeDialect,
     root: YamlNode,
@@ -92,6 +96,7 @@ impl PrometheusConfig {
                 dialect,
                 &mut warnings,
             )?,
+            otlp: otlp::read(&section("otlp")?, &mut warnings)?,
             warnings,
             dialect,
             root: root.clone(),
@@ -118,7 +123,11 @@ impl PrometheusConfig {
     ) -> Result<ScrapeJob, FileProblem> {
         // With one name for all, jobs that discover the same objects share their source.
         let name = "generated";
-        ScrapeJob::read(name, &yaml::parse(name, json)?, &self.global, self.dialect, warnings)
+        let node = yaml::parse(name, json)?;
+        if let Some(key) = node.entries()?.iter().find(|it| keys::is_service_discovery(it.name())) {
+            return Err(key.key.problem("only prometheus.yml may use this kind of discovery"));
+        }
+        ScrapeJob::read(name, &node, &self.global, self.dialect, warnings)
     }
 
     /// The example file of Prometheus has the section, but no address in it.
@@ -139,7 +148,7 @@ impl PrometheusConfig {
     pub fn shown_text(&self) -> String {
         let jobs: String =
             self.job_nodes.iter().map(|job| printer::print_item(job, Secrets::Hidden)).collect();
-        print(&self.root, &["global", "alerting", "rule_files"], Secrets::Hidden)
+        print(&self.root, &["global", "alerting", "rule_files", "otlp"], Secrets::Hidden)
             + "scrape_configs:\n"
             + &jobs
     }

@@ -1,6 +1,6 @@
 //! Prints checked parts of a configuration as YAML, in their order and without comments.
 
-use super::keys::is_other_discovery;
+use super::keys::{is_other_discovery, is_service_discovery};
 use strobe_config::yaml::YamlNode;
 use strobe_wire::secret_url::without_secrets;
 
@@ -21,8 +21,9 @@ pub(super) fn print_item(node: &YamlNode, secrets: Secrets) -> String {
 }
 
 fn print_entry(key: &str, value: &YamlNode, secrets: Secrets) -> String {
-    // Which keys of these are secret is not known here.
-    if is_other_discovery(key) || key == "sigv4" {
+    // Which keys of these are secret is not known here. Those of services are known, but stay on this broker.
+    let is_printed = is_service_discovery(key) && secrets == Secrets::Hidden;
+    if is_other_discovery(key) && !is_printed || key == "sigv4" {
         return String::new();
     }
     let name = quote(key);
@@ -69,4 +70,4 @@ fn quote(text: &str) -> String {
 }
 
 const SECRET_KEYS: &str = "password credentials bearer_token client_secret client_certificate_key key secrets \
-    proxy_connect_header endpoint_params";
+    proxy_connect_header endpoint_params token secret_key";

@@ -1,6 +1,6 @@
 //! Finds series among the sections of the [`crate::write::idle_directory`], by the indexes of their groups.
 //!
-//! An index is made when a query first needs a good part of its group, and is kept while there is room. A narrower
+//! An index is made after a start, or when a query first needs a good part of its group, and is kept while there is room. A narrower
 //! query, or one that finds no room, indexes just the sections that may match, and drops that again.
 
 use super::finder::RequiredLabels;
@@ -29,6 +29,21 @@ pub(super) struct GroupMatch<'a> {
 }
 
 impl Store {
+    /// Makes the indexes that the first queries would otherwise wait for, the newest first and while there is room.
+    #[doc(hidden)]
+    pub fn index_ended_series(&self, is_wanted: impl Fn() -> bool) {
+        let directory = &self.shared.directory;
+        for group in directory.snapshot(TimeRange::ALL).groups.iter().rev() {
+            let mut kept_bytes = directory.index_bytes();
+            if !is_wanted() || kept_bytes >= self.shared.memory.index_bytes {
+                return;
+            }
+            if !group.is_shrinking.load(Ordering::Relaxed) {
+                self.kept_index(group, &mut kept_bytes);
+            }
+        }
+    }
+
     /// Returns the sources to visit and the groups to search.
     pub(super) fn places_for(
         &self,

@@ -104,6 +104,8 @@ impl Monitor<'_> {
             metric_relabeling.push(
                 json!({"action": "drop", "source_labels": ["__name__"], "regex": RESERVED_METRICS}),
             );
+            metric_relabeling
+                .push(json!({"action": "drop", "source_labels": ["job"], "regex": "strobe-check"}));
         }
 
         let prefix = if self.kind == MonitorKind::Pod { "podMonitor" } else { "serviceMonitor" };

@@ -306,6 +306,7 @@ broker:
     'strobe_finding{code="one-copy"}': 0
     'strobe_finding{code="archive-failing"}': 0
     'strobe_finding{code="forwarding-failing"}': 0
+    'strobe_finding{code="discovery-failing"}': 0
     'strobe_finding{code="log-archive-gap"}': 0
     'strobe_finding{code="not-sound"}': 0
     'strobe_finding{code="damage-found"}': 0
@@ -325,6 +326,7 @@ broker:
     DataHasOneCopy: {state: {'strobe_finding{code="one-copy"}': 1}}
     ArchiveFailing: {state: {'strobe_finding{code="archive-failing"}': 1}}
     ForwardingFailing: {state: {'strobe_finding{code="forwarding-failing"}': 1}}
+    DiscoveryFailing: {state: {'strobe_finding{code="discovery-failing"}': 1}}
     LogOutputBehind:
       state: {'strobe_log_output_lag_seconds{output="mysql"}': 400}
       worst: {'strobe_log_output_lag_seconds{output="mysql"}': +1/s}

@@ -1,0 +1,80 @@
+// Processes without service.instance.id, and the section `otlp` of prometheus.yml.
+
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import { instant, lines, values } from "./support/client.mjs";
+import { minute } from "./support/float-data.mjs";
+import { counter, DELTA, exportMetrics, point } from "./support/otlp.mjs";
+import { startBroker, startCluster, stopAll } from "./support/servers.mjs";
+
+let cluster;
+before(async () => {
+  cluster = await startCluster();
+});
+after(stopAll);
+
+/** Exports a counter of the process `pid`, which began at the minute `from`. */
+function send(broker, job, { pid, from = 0, at, value, temporality }) {
+  const counted = point(minute(at), { startTimeUnixNano: `${minute(from)}000000`, asDouble: value });
+  const resource = { "service.name": job, "host.name": "web-1", "process.pid": String(pid) };
+  return exportMetrics(broker, resource, [counter("orders", [counted], temporality)]);
+}
+const seriesOf = (job, at) => lines(cluster[0], `orders_total{job="${job}"}`, instant(minute(at)), ["job"]);
+
+test("two processes that run together are told apart, at whichever broker they export", async () => {
+  for (const [job, brokers] of Object.entries({ same: [0, 0], apart: [0, 1] })) {
+    for (const at of [1, 2, 3, 4]) {
+      await send(cluster[brokers[0]], job, { pid: 1, at, value: 100 });
+      await send(cluster[brokers[1]], job, { pid: 2, at: at + 0.5, value: 10 });
+    }
+    assert.deepEqual(await seriesOf(job, 5), ["orders_total{instance=web-1:2} 10", "orders_total{} 100"]);
+    assert.deepEqual(
+      await values(cluster[1], `sum(increase(orders_total{job="${job}"}[5m]))`, instant(minute(5))),
+      [0],
+    );
+  }
+});
+
+test("a process that only shows later that it is still running is told apart too", async () => {
+  await send(cluster[0], "late", { pid: 1, at: 1, value: 100 });
+  await send(cluster[0], "late", { pid: 2, from: 1.1, at: 1.2, value: 10 });
+  await send(cluster[0], "late", { pid: 1, at: 2, value: 100 });
+  await send(cluster[0], "late", { pid: 2, from: 1.1, at: 2.2, value: 10 });
+  assert.deepEqual(await seriesOf("late", 3), ["orders_total{instance=web-1:1} 100", "orders_total{} 10"]);
+});
+
+test("a restarted process keeps its series, and deltas still add up", async () => {
+  for (const pid of [1, 2, 3]) {
+    await send(cluster[pid % 2], "restarted", { pid, from: pid, at: pid + 0.5, value: pid });
+    await send(cluster[0], "deltas", { pid, from: pid / 10, at: 1 + pid / 10, value: 5, temporality: DELTA });
+  }
+  assert.deepEqual(await seriesOf("restarted", 4), ["orders_total{} 3"]);
+  assert.deepEqual(await seriesOf("deltas", 4), ["orders_total{} 15"]);
+});
+
+for (const [otlp, wanted] of [
+  [
+    { promote_resource_attributes: ["host.name"], keep_identifying_resource_attributes: true },
+    ["disk_io_bytes_total{host_name=h,job=j} 1", "target_info{host_name=h,job=j,os_type=linux,service_name=j} 1"],
+  ],
+  [
+    {
+      promote_all_resource_attributes: true,
+      ignore_resource_attributes: ["host.name", "service.name"],
+      translation_strategy: "NoUTF8EscapingWithSuffixes",
+    },
+    ["disk.io_bytes_total{job=j,os.type=linux} 1", "target_info{host.name=h,job=j,os.type=linux} 1"],
+  ],
+  [
+    { translation_strategy: "UnderscoreEscapingWithoutSuffixes" },
+    ["disk_io{job=j} 1", "target_info{host_name=h,job=j,os_type=linux} 1"],
+  ],
+]) {
+  test(`otlp: ${JSON.stringify(otlp)}`, async () => {
+    const strobe = await startBroker([], { scraping: { otlp } });
+    const metric = { ...counter("disk.io", [point(minute(1), { asDouble: 1 })]), unit: "By" };
+    await exportMetrics(strobe, { "service.name": "j", "host.name": "h", "os.type": "linux" }, [metric]);
+    assert.deepEqual(await lines(strobe, '{job="j"}', instant(minute(1))), wanted);
+    await strobe.stop();
+  });
+}
