@@ -47,6 +47,10 @@ pub(crate) fn run(to: &BrokerTarget) -> Result<ExitCode, String> {
         survey.problems.extend(part.err());
     }
     for finding in items(&cluster["findings"]) {
+        // The list of targets has these too.
+        if finding["code"] == "discovery-failing" {
+            continue;
+        }
         if finding["kind"] == "bad" {
             survey.problems.insert(cell(&finding["why"]));
         } else {

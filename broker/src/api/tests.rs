@@ -96,8 +96,10 @@ fn a_metric_may_have_floats_and_histograms() {
         ("count(up) == 3", [1, 0, 0]),
         ("count_over_time(up[1m]) == 3", [1, 0, 0]),
         ("rate(up[1m])", [0, 0, 1]),
-        ("sum(up > 1)", [1, 0, 1]),
-        ("max(up) * on () histogram_sum(up)", [1, 0, 1]),
+        ("sum(up > 1)", [1, 0, 0]),
+        ("max(up) * on () histogram_sum(up)", [1, 0, 0]),
+        ("{job=\"node\"}", [2, 1, 0]),
+        ("absent({instance=\"c\"})", [0, 0, 0]),
     ] {
         let (status, body) = ask(&engine, "GET", "/api/v1/query", &format!("query={query}"));
         assert_eq!(status, 200, "{query}: {body}");

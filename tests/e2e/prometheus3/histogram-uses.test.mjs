@@ -43,10 +43,9 @@ test("functions that ignore values see one sample for each histogram", async () 
   assert.deepEqual(await values(strobe, 'timestamp(wait{instance="web-0"})', when), [minute(10) / 1000]);
 });
 
-test("a selector without a name leaves histograms out, with a warning", async () => {
-  const { data, warnings } = await query(strobe, 'count({job="shop"})', instant(minute(10)));
-  assert.equal(data.result[0].value[1], "1");
-  assert.match(String(warnings), /native histograms/);
+test("a selector without a name has histograms too, unless the result cannot", async () => {
+  assert.deepEqual(await values(strobe, 'count({job="shop"})', instant(minute(10))), [3]);
+  assert.match(await strobe.command("query", 'last_over_time({job="shop"}[2d])'), /level/);
 });
 
 test("strobe query does not print a histogram as a number", () =>

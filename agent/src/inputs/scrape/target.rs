@@ -46,6 +46,8 @@ pub(crate) struct ScrapeTarget {
 /// What is left to do for a response that is in the tables.
 #[derive(Debug, Default)]
 struct AcceptedScrape {
+    /// A line whose labels a broker would refuse.
+    oversized_line: Option<usize>,
     samples: usize,
     timed: Vec<TimedSample>,
     out_of_bounds: u64,
@@ -105,9 +107,11 @@ impl ScrapeTarget {
 
         let mut stats = ScrapeStats::default();
         self.last_error = read.as_ref().err().cloned();
-        if let Ok(AcceptedScrape { samples, .. }) = read {
+        if let Ok(AcceptedScrape { samples, oversized_line, .. }) = read {
+            // The other series are stored, but somebody has to hear of the loss.
+            self.last_error = oversized_line.map(|line| format!("line {line} {OVERSIZED}"));
             let added = self.series_table.len() + self.timed_table.len() - before;
-            stats = ScrapeStats { up: true, samples, added };
+            stats = ScrapeStats { up: oversized_line.is_none(), samples, added };
         } else {
             // A scrape counts as a whole: discard the samples that were put before the error.
             self.begin();
@@ -175,7 +179,8 @@ impl ScrapeTarget {
 
             match outcome {
                 // A repeated series keeps its first value, as in Prometheus.
-                PutOutcome::Accepted | PutOutcome::Duplicate | PutOutcome::Oversized => {}
+                PutOutcome::Accepted | PutOutcome::Duplicate => {}
+                PutOutcome::Oversized => accepted.oversized_line = Some(line),
                 PutOutcome::Malformed => return Err(format!("line {line} is not a valid series")),
                 PutOutcome::OverLimit => {
                     return Err("the series limit agent.inputs.series is reached".to_owned());
@@ -272,6 +277,8 @@ const ERROR_KEPT_FOR_SCRAPES: u64 = 20;
 /// Each timestamp takes a row or more, and the sampler seals 960 rows of inputs in the default 15 s.
 const TIMESTAMPS_MAX: usize = 800;
 
+const OVERSIZED: &str = "is not stored: through an agent, a series may have 64 labels, names of 256 bytes and values of 4096";
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -354,7 +361,8 @@ mod tests {
             target.finish_scrape(AT, Ok(response("text/plain", &body)), 0, &outbox);
             let rows = drain_samples(&outbox);
             assert_eq!(
-                rows["up{instance=h:1,job=j,site=b}"], "1",
+                rows["up{instance=h:1,job=j,site=b}"] == "1",
+                stored.is_some(),
                 "{line}: {:?}",
                 target.last_error
             );

@@ -74,7 +74,6 @@ pub(crate) enum QueryAudience {
 /// Where a query may have histograms. Only the evaluating thread uses the flags, so they are relaxed.
 pub(crate) struct HistogramUse {
     pub(crate) may_be_result: bool,
-    pub(crate) is_in_function: AtomicBool,
     /// The error that is being returned is that of a selected histogram.
     pub(crate) was_refused: AtomicBool,
     /// The matchers of the selection that was last refused, unless it had floats too.
@@ -87,7 +86,6 @@ impl HistogramUse {
     pub(crate) fn new(may_be_result: bool) -> Self {
         Self {
             may_be_result,
-            is_in_function: false.into(),
             was_refused: false.into(),
             unmixed: Mutex::default(),
             are_left_out: false.into(),

@@ -2,6 +2,7 @@
 
 use super::handles::HistogramTable;
 use super::rows::{HistogramSeries, regroup_histograms};
+use super::series::{HistogramSteps, HistogramVisitor, add};
 use super::windows::HISTOGRAM_WINDOWS;
 use super::with_empty_part;
 use crate::aggregate::{Aggregation, aggregate, group_labels};
@@ -23,24 +24,6 @@ use promql_parser::parser::{AggregateExpr, Expr, VectorSelector};
 use std::collections::BTreeMap;
 use strobe_formats::native_histogram::{HistogramPart, NativeHistogram, PART_LABEL};
 use strobe_store::{MatchOp, Store};
-
-/// Receives the histograms of an expression. It may get the same labels again, with other steps.
-pub(super) type HistogramVisitor<'a> = dyn FnMut(HistogramSteps) -> Result<(), QueryError> + 'a;
-
-/// One series over all steps.
-pub(super) struct HistogramSteps {
-    pub(super) labels: SeriesLabels,
-    pub(super) by_step: Vec<Option<NativeHistogram>>,
-}
-
-impl HistogramSteps {
-    pub(super) fn samples(&self) -> impl Iterator<Item = (usize, &NativeHistogram)> {
-        self.by_step
-            .iter()
-            .enumerate()
-            .filter_map(|(step, histogram)| Some((step, histogram.as_ref()?)))
-    }
-}
 
 impl Evaluation<'_> {
     /// Calls `visit` with the histograms of an expression, and returns its floats.
@@ -280,10 +263,6 @@ pub(super) fn warn_of_imbalance(store: &Store, labels: &SeriesLabels) {
     store.note(format!(
         "some samples of the native histogram {} are left out, as their buckets do not add up: a series limit was reached, two senders write it, or a rollup lacks their times",
         labels.value(crate::value::NAME)));
-}
-
-pub(super) fn add(sum: &mut NativeHistogram, other: &NativeHistogram) -> Result<(), QueryError> {
-    sum.add(other).map_err(|why| QueryError::Execution(why.to_string()))
 }
 
 /// The functions that look at no value.

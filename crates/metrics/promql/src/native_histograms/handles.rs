@@ -4,7 +4,7 @@
 //! Whatever only matches, relabels, filters or counts samples copies those bits, and so needs no second version.
 //! Handles never leave the node of the expression that made the table.
 
-use super::eval::{HistogramSteps, HistogramVisitor};
+use super::series::{HistogramSteps, HistogramVisitor};
 use crate::binary::merge_equal_labels;
 use crate::context::Evaluation;
 use crate::error::QueryError;

@@ -15,6 +15,7 @@ mod numbers;
 mod operators;
 mod rollups;
 mod rows;
+mod series;
 mod windows;
 
 pub(crate) use estimates::{fraction, quantile, variance};
@@ -28,9 +29,9 @@ use crate::memory::HeldBytes;
 use crate::peers::{PeerSelection, PeerSelectionResult};
 use crate::step_values::StepValues;
 use crate::value::{ExpressionValue, NAME, RawSeries, StepGrid, StepSeries, Vector};
-use eval::HistogramSteps;
 use foldhash::HashSet;
 use promql_parser::parser::Expr;
+use series::HistogramSteps;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use strobe_formats::native_histogram::{NativeHistogram, PART_LABEL};
@@ -54,11 +55,9 @@ impl FunctionCall<'_> {
     ) -> Result<HistogramOperand, QueryError> {
         let Evaluation { histograms, meter, .. } = self.evaluation;
         let held = meter.memory.held();
-        let was_in_function = histograms.is_in_function.swap(true, Ordering::Relaxed);
         let were_left_out = histograms.are_left_out.swap(false, Ordering::Relaxed);
         let floats = self.vector(index);
         histograms.are_left_out.store(were_left_out, Ordering::Relaxed);
-        histograms.is_in_function.store(was_in_function, Ordering::Relaxed);
         if !histograms.was_refused.swap(false, Ordering::Relaxed) {
             return Ok(HistogramOperand { computed: Vector::new(), floats: floats? });
         }
@@ -228,23 +227,20 @@ impl Evaluation<'_> {
         // A histogram at any time changes how the other series are read at all steps.
         self.notes.forbid_caching();
 
-        let is_named = matchers.iter().any(|it| it.name == NAME && it.op == MatchOp::Equal);
-        let are_left_out = self.histograms.are_left_out.load(Ordering::Relaxed);
-        if !are_left_out && (is_named || self.histograms.is_in_function.load(Ordering::Relaxed)) {
+        if !self.histograms.are_left_out.load(Ordering::Relaxed) {
+            // A rule over many metrics must not begin to fail when somebody sends a histogram.
+            let is_named = matchers.iter().any(|it| it.name == NAME && it.op == MatchOp::Equal);
             let has_floats = |part: &SelectedPart| {
                 (0..part.len()).any(|series| part.label(series, PART_LABEL).is_none())
             };
             *lock(&self.histograms.unmixed) =
-                (!parts.iter().any(has_floats)).then(|| matchers.to_vec());
+                (is_named && !parts.iter().any(has_floats)).then(|| matchers.to_vec());
             self.histograms.was_refused.store(true, Ordering::Relaxed);
             return Err(QueryError::Execution(format!("{metric} is a native histogram: {ADVICE}")));
         }
 
-        // A query over many metrics must not begin to fail when somebody sends a histogram.
-        let advice =
-            if is_named { "only its float samples count here" } else { "select them by name" };
         self.notes.add(&format!(
-            "PromQL warning: native histograms such as {metric} are left out; {advice}"
+            "PromQL warning: native histograms such as {metric} are left out; only float samples count here"
         ));
         Ok(Some(with_empty_part(matchers, MatchOp::Equal)))
     }

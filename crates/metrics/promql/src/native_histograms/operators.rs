@@ -1,7 +1,7 @@
 //! Binary operators on histograms. Where Prometheus defines no result, the sample is left out with a remark.
 
-use super::eval::{HistogramSteps, HistogramVisitor};
 use super::handles::HistogramTable;
+use super::series::{HistogramSteps, HistogramVisitor};
 use crate::binary::{self, BinaryOperator, ComparisonMode, merge_equal_labels};
 use crate::context::Evaluation;
 use crate::error::QueryError;

@@ -3,8 +3,9 @@
 //! Its count is estimated like any other number. The last histogram of each row then says how that count is spread
 //! over the buckets.
 
-use super::eval::{HistogramSteps, HistogramVisitor, add, check_part, warn_of_imbalance};
+use super::eval::{check_part, warn_of_imbalance};
 use super::rows::regroup_histograms;
+use super::series::{HistogramSteps, HistogramVisitor, add};
 use super::windows::{COUNTING_WINDOWS, bare_count};
 use crate::context::Evaluation;
 use crate::error::QueryError;

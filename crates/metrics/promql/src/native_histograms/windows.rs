@@ -1,8 +1,8 @@
 //! Range functions over histograms, whether stored or computed by a subquery.
 
-use super::eval::{HistogramSteps, HistogramVisitor, add};
 use super::handles::HistogramTable;
 use super::operators::are_equal;
+use super::series::{HistogramSteps, HistogramVisitor, add};
 use crate::binary::merge_equal_labels;
 use crate::call_arguments::range_argument;
 use crate::context::Evaluation;

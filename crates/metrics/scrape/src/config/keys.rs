@@ -33,7 +33,8 @@ impl SectionKeys {
         for entry in node.entries()? {
             // Generated files spell out their defaults.
             let is_off = entry.value.items().is_ok_and(<[_]>::is_empty)
-                || matches!(entry.value.text(), Ok("" | "0" | "0s" | "false"));
+                || matches!(entry.value.text(), Ok("" | "0" | "0s" | "false"))
+                || entry.value.field("send").is_some_and(|it| it.boolean() == Ok(false));
             let is_supported = self.keys.contains(&SERVICES) && is_service_discovery(entry.name());
             if let Some(effect) = unsupported(entry.name()).filter(|_| !is_off && !is_supported) {
                 warnings.push(
@@ -75,7 +76,9 @@ pub(super) fn check_version(
             .field(key)
             .filter(|it| !dialect.is_third() && !matches!(it.text(), Ok("" | "false")));
         warnings.extend(value.map(|it| {
-            it.problem(format!("`{key}` is not supported without --prometheus-version 3"))
+            it.problem(format!(
+                "`{key}` is not supported unless the broker runs with --prometheus-version 3"
+            ))
         }));
     }
 }
@@ -87,7 +90,11 @@ fn unsupported(key: &str) -> Option<&'static str> {
         "round_robin_dns" => "the first address that answers is used",
         "remote_read" => "queries read only Strobe's samples",
         "storage" => "set retention with broker.retention",
-        "runtime" | "tracing" => "it has no effect",
+        "runtime" | "tracing" | "capacity" | "min_shards" | "retry_on_http_429" => {
+            "it has no effect"
+        }
+        "metadata_config" => "no metadata is sent",
+        "enable_http2" => "HTTP/1.1 is used",
         "query_log_file" | "scrape_failure_log_file" => "the file is not written",
         "rule_query_offset" => "set `query_offset` in each rule group",
         "sigv4" | "azuread" | "google_iam" => "requests are not signed",
