@@ -1,7 +1,7 @@
 //! What the commands for alerting and access share: requests to the broker, and the cells of their tables.
 
 use crate::ask::{BrokerTarget, call, call_with_body, percent_encode, post_form};
-use crate::typed_values::parse_filter;
+use crate::typed_values::{has_bare_term, parse_filter};
 use serde_json::Value;
 use std::fmt::Display;
 
@@ -37,10 +37,10 @@ impl BrokerRequest {
     pub(crate) fn with_matchers(self, words: &[String]) -> Self {
         let matchers = words.iter().flat_map(|word| match parse_filter(word) {
             _ if !has_operator(word) => vec![format!("alertname={}", Value::from(word.as_str()))],
-            Ok(matchers) if !matchers.is_empty() => {
+            Ok(matchers) if !matchers.is_empty() && !has_bare_term(word) => {
                 matchers.iter().map(ToString::to_string).collect()
             }
-            // The broker knows more forms, and has the error for the others.
+            // Here a bare word may be an alert or a host. The broker has the error for it, and knows more forms.
             _ => vec![word.clone()],
         });
         self.with("filter", matchers)
@@ -90,7 +90,7 @@ pub(crate) fn warn_of_host_label(matchers: &[String]) {
 }
 
 pub(crate) fn has_operator(word: &str) -> bool {
-    word.contains('=') || word.contains("!~") || word.starts_with('!')
+    word.contains('=') || word.contains("!~")
 }
 
 /// Returns the name given by `--by`, or else that of the person at the terminal.

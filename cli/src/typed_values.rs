@@ -18,14 +18,31 @@ pub(crate) fn listed_names(lists: &[String]) -> Vec<String> {
     names.map(|name| serde_json::from_str(name).unwrap_or_else(|_| name.to_owned())).collect()
 }
 
+/// Checks a list for [`listed_names`]. An empty one, as from a variable that is not set, would mean all hosts.
+pub(crate) fn parse_name_list(text: &str) -> Result<String, &'static str> {
+    terms(text).next().map(|_| text.to_owned()).ok_or("expected a name")
+}
+
 /// Reads labels such as `team=shop, env='prod'`, and returns them without single quotes.
-pub(crate) fn parse_labels(text: &str) -> Result<String, String> {
+#[expect(clippy::unnecessary_wraps, reason = "clap's parsers return a result")]
+pub(crate) fn parse_labels(text: &str) -> Result<String, &'static str> {
+    warn_of_mistyped(text);
     let label = |term: &str| {
-        check_single_term(term)?;
         let quoted = term.strip_suffix('\'').and_then(|rest| rest.split_once("='"));
-        Ok(quoted.map_or_else(|| term.to_owned(), |(name, value)| format!("{name}={value}")))
+        quoted.map_or_else(|| term.to_owned(), |(name, value)| format!("{name}={value}"))
     };
-    terms(text).map(label).collect::<Result<Vec<_>, String>>().map(|all| all.join(","))
+    Ok(Vec::from_iter(terms(text).map(label)).join(","))
+}
+
+/// For labels and silences, where such a value can be meant.
+pub(crate) fn warn_of_mistyped(text: &str) {
+    for why in terms(text).filter_map(|term| check_single_term(term).err()) {
+        crate::output::complain(&format!("warning: {why}"));
+    }
+}
+
+pub(crate) fn has_bare_term(text: &str) -> bool {
+    terms(text).any(|term| !term.contains(['=', '~']))
 }
 
 /// Reads a label filter such as `web-1, site!=lab, rack=~r4.*`. A bare word is a host.
@@ -133,7 +150,8 @@ mod tests {
         let lists = ["db-1,", r#""rack 1, left", büro-pc"#].map(String::from);
         assert_eq!(listed_names(&lists), ["db-1", "rack 1, left", "büro-pc"]);
         assert_eq!(parse_labels("team='shop', env=a b").unwrap(), "team=shop,env=a b");
-        assert!(parse_labels("team=shop env=prod").is_err());
+        assert!(parse_name_list(" ,").is_err());
+        assert!(has_bare_term("HostLost,instance=a") && !has_bare_term(r#"a="b,c",d!~e"#));
     }
 
     #[test]

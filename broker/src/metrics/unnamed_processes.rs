@@ -7,11 +7,11 @@
 use crate::system::clock::{elapsed_ms, monotonic};
 use crate::system::threads::lock;
 use std::cell::RefCell;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Mutex;
 use std::time::Instant;
 use strobe_formats::otlp_metrics::{UnnamedProcess, process_name};
-use strobe_promql::{QueryError, QueryOutput, SeriesLabels};
+use strobe_promql::{LabelScope, QueryError, QueryOutput};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// Spares most requests the query. The keys are hashes.
@@ -32,31 +32,44 @@ struct LoneProcess {
 /// The decisions for one request, which is decoded several times.
 pub(super) struct RequestProcesses<'a> {
     known: &'a UnnamedProcesses,
+    /// The sender's. What it claims of other teams' processes must not be remembered for those.
+    scope: &'a LabelScope,
     /// Evaluates a query at a time.
     query: &'a dyn Fn(&str, i64) -> Result<QueryOutput, QueryError>,
     verdicts: RefCell<HashMap<u64, bool>>,
-    exports_by_job: RefCell<HashMap<String, Vec<LastExport>>>,
+    exports_by_group: RefCell<HashMap<u64, LastExports>>,
 }
 
-/// A series of `target_info`.
-struct LastExport {
-    name: String,
-    labels: SeriesLabels,
-    at_ms: i64,
+/// What `target_info` says of the processes that have one job and the same promoted labels.
+#[derive(Default)]
+struct LastExports {
+    instances: HashSet<String>,
+    /// When each process without an `instance` last exported, by its name.
+    last_ms: HashMap<String, i64>,
+    /// The same, the oldest first.
+    by_time: BTreeSet<(i64, String)>,
 }
 
 impl<'a> RequestProcesses<'a> {
     pub(super) fn new(
         known: &'a UnnamedProcesses,
+        scope: &'a LabelScope,
         query: &'a dyn Fn(&str, i64) -> Result<QueryOutput, QueryError>,
     ) -> Self {
-        Self { known, query, verdicts: RefCell::default(), exports_by_job: RefCell::default() }
+        Self {
+            known,
+            scope,
+            query,
+            verdicts: RefCell::default(),
+            exports_by_group: RefCell::default(),
+        }
     }
 
     pub(super) fn is_colliding(&self, process: &UnnamedProcess<'_>) -> bool {
         let hash = |seed, text: &str| xxh3_64_with_seed(text.as_bytes(), seed);
         let promoted = process.promoted.values();
-        let group = promoted.fold(hash(0, process.job), |seed, value| hash(seed, value));
+        let group = promoted
+            .fold(hash(hash(0, self.scope.as_str()), process.job), |seed, value| hash(seed, value));
         let key = hash(group, process.name);
         *self.verdicts.borrow_mut().entry(key).or_insert_with(|| self.decide(process, group, key))
     }
@@ -69,11 +82,11 @@ impl<'a> RequestProcesses<'a> {
         }
         let is_recent = |lone: &LoneProcess| elapsed_ms(lone.checked_at) < RECHECK_MS;
         let was_alone = lock(alone).get(&group).is_some_and(|it| it.key == key && is_recent(it));
-        if was_alone && !self.exports_by_job.borrow().contains_key(process.job) {
+        if was_alone && !self.exports_by_group.borrow().contains_key(&group) {
             return false;
         }
 
-        let is_colliding = self.has_rival(process);
+        let is_colliding = self.has_rival(process, group);
         if is_colliding {
             let mut colliding = lock(colliding);
             if colliding.len() >= PROCESSES_MAX {
@@ -93,59 +106,66 @@ impl<'a> RequestProcesses<'a> {
         is_colliding
     }
 
-    fn has_rival(&self, process: &UnnamedProcess<'_>) -> bool {
-        let mut by_job = self.exports_by_job.borrow_mut();
-        let may_query = by_job.len() < QUERIES_MAX;
-        let exports = by_job
-            .entry(process.job.to_owned())
-            .or_insert_with(|| if may_query { self.last_exports(process) } else { Vec::new() });
+    fn has_rival(&self, process: &UnnamedProcess<'_>, group: u64) -> bool {
+        let mut by_group = self.exports_by_group.borrow_mut();
+        let may_query = by_group.len() < QUERIES_MAX;
+        let exports = by_group.entry(group).or_insert_with(|| {
+            if may_query { self.last_exports(process) } else { LastExports::default() }
+        });
 
-        let has_rival = has_rival(process, exports);
-        if !has_rival && exports.len() < PROCESSES_MAX {
+        let has_rival = exports.has_rival(process);
+        if !has_rival {
             // A collector sends the points of several processes in one request.
-            let labels = SeriesLabels::from_pairs(process.promoted.clone());
-            exports.push(LastExport { name: process.name.into(), labels, at_ms: process.at_ms });
+            exports.add(process.name.to_owned(), process.at_ms);
         }
         has_rival
     }
 
-    fn last_exports(&self, process: &UnnamedProcess<'_>) -> Vec<LastExport> {
-        let job = serde_json::Value::from(process.job);
-        let text = format!("ts_of_last_over_time(target_info{{job={job}}}[{WINDOW}])");
+    fn last_exports(&self, process: &UnnamedProcess<'_>) -> LastExports {
+        // `target_info` lacks the attributes of which `job` is made, although they may be promoted.
+        let promoted = process.promoted.iter().map(|(name, value)| [name.as_str(), value]);
+        let promoted = promoted.filter(|[name, _]| !JOB_ATTRIBUTES.contains(name));
+        let matchers = promoted.chain([["job", process.job]]).map(|pair| {
+            let [name, value] = pair.map(serde_json::Value::from);
+            format!("{name}={value},")
+        });
+        let matchers = String::from_iter(matchers);
+        let text = format!("ts_of_last_over_time(target_info{{{matchers}}}[{WINDOW}])");
 
         // Without an answer the points are stored as they were sent, and the next export asks again.
+        let mut exports = LastExports::default();
         let answer = (self.query)(&text, process.at_ms + CLOCK_DIFFERENCE_MS);
-        let Ok(QueryOutput::Vector(series)) = answer else { return Vec::new() };
-        let export = |(labels, time): (SeriesLabels, strobe_promql::Sample)| LastExport {
-            name: process_name(|name| labels.value(name)),
+        let Ok(QueryOutput::Vector(series)) = answer else { return exports };
+        for (labels, time) in series {
             #[expect(clippy::cast_possible_truncation, reason = "it is a time")]
-            at_ms: (time.value * 1000.0).round() as i64,
-            labels,
-        };
-        series.into_iter().map(export).collect()
+            let at_ms = (time.value * 1000.0).round() as i64;
+            match labels.value("instance") {
+                "" => exports.add(process_name(|name| labels.value(name)), at_ms),
+                instance => _ = exports.instances.insert(instance.to_owned()),
+            }
+        }
+        exports
     }
 }
 
-fn has_rival(process: &UnnamedProcess<'_>, exports: &[LastExport]) -> bool {
-    if exports.iter().any(|export| export.labels.value("instance") == process.name) {
-        return true;
+impl LastExports {
+    fn add(&mut self, name: String, at_ms: i64) {
+        let last_ms = self.last_ms.entry(name.clone()).or_insert(at_ms);
+        let earlier_ms = std::mem::replace(last_ms, at_ms.max(*last_ms));
+        let last_ms = *last_ms;
+        self.by_time.remove(&(earlier_ms, name.clone()));
+        self.by_time.insert((last_ms, name));
     }
 
-    // `target_info` lacks the attributes of which `job` is made, although they may be promoted.
-    let has_same_series = |export: &&LastExport| {
-        let mut promoted = process.promoted.iter();
-        export.labels.value("instance").is_empty()
-            && promoted.all(|(name, value)| {
-                export.labels.value(name) == value || name.starts_with("service")
-            })
-    };
-    let last_ms = |is_own: bool| {
-        let exports = exports.iter().filter(has_same_series);
-        exports.filter(|it| (it.name == process.name) == is_own).map(|it| it.at_ms).max()
-    };
-    last_ms(false).is_some_and(|rival_ms| rival_ms >= last_ms(true).unwrap_or(process.start_ms))
+    fn has_rival(&self, process: &UnnamedProcess<'_>) -> bool {
+        let since_ms = self.last_ms.get(process.name).copied().unwrap_or(process.start_ms);
+        let rival = self.by_time.iter().rev().find(|(_, name)| name != process.name);
+        self.instances.contains(process.name) || rival.is_some_and(|(ms, _)| *ms >= since_ms)
+    }
 }
 
+const JOB_ATTRIBUTES: [&str; 4] =
+    ["service_name", "service_namespace", "service.name", "service.namespace"];
 const RECHECK_MS: u64 = 10_000;
 /// Longer than the usual intervals between exports.
 const WINDOW: &str = "20m";

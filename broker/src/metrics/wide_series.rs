@@ -37,12 +37,20 @@ impl WideSeriesGate {
 
     fn has_older_member(&self) -> bool {
         let mut last = lock(&self.last);
-        let answer = last.take().filter(|answer| elapsed_ms(answer.at) < ANSWER_LIFE_MS);
         let ask = || GateAnswer {
             has_older_member: self.gate.has_older_member(WIDE_SERIES),
             at: monotonic(),
         };
-        last.insert(answer.unwrap_or_else(ask)).has_older_member
+        let answer = last.get_or_insert_with(ask);
+        if elapsed_ms(answer.at) < ANSWER_LIFE_MS {
+            return answer.has_older_member;
+        }
+
+        // A member may be slow to answer, so the other writers go on with the old answer.
+        answer.at = monotonic();
+        drop(last);
+        let answer = ask();
+        lock(&self.last).insert(answer).has_older_member
     }
 }
 

@@ -102,9 +102,7 @@ fn list(args: &SilenceListArgs) -> Result<String, String> {
 }
 
 fn add(args: &NewSilenceArgs) -> Result<String, String> {
-    for word in args.matchers.iter().filter(|word| has_operator(word)) {
-        crate::typed_values::parse_filter(word)?;
-    }
+    args.matchers.iter().for_each(|word| crate::typed_values::warn_of_mistyped(word));
     let zone =
         args.repeat.as_ref().map(|_| args.zone.clone().map_or_else(own_zone, Ok)).transpose()?;
     let silence = BrokerRequest::to("silences")

@@ -32,10 +32,10 @@ pub(crate) struct NewRuleArgs {
     #[arg(long, value_name = "NAME")]
     service: Option<String>,
     /// Only on this host. May be repeated. Defaults to all, or to those on which the container or service runs now.
-    #[arg(long)]
+    #[arg(long, value_parser = crate::typed_values::parse_name_list)]
     host: Vec<String>,
     /// Not on this host. May be repeated.
-    #[arg(long, value_name = "HOST")]
+    #[arg(long, value_name = "HOST", value_parser = crate::typed_values::parse_name_list)]
     except: Vec<String>,
     /// Only series that match, such as site=berlin or 'mountpoint!=/boot'. May be repeated.
     #[arg(long = "where", value_name = "MATCHER", conflicts_with_all = ["container", "service"])]

@@ -21,7 +21,7 @@ pub(crate) struct RuleSwitchArgs {
     #[command(flatten)]
     rule: DefaultRuleArgs,
     /// Only for this host. May be repeated.
-    #[arg(long)]
+    #[arg(long, value_parser = crate::typed_values::parse_name_list)]
     host: Option<Vec<String>>,
 }
 

@@ -48,6 +48,11 @@ test("a selector without a name has histograms too, unless the result cannot", a
   assert.match(await strobe.command("query", 'last_over_time({job="shop"}[2d])'), /level/);
 });
 
+test("histograms are joined within a function, also where the result leaves others out", async () => {
+  const expression = 'histogram_count(live + live) or last_over_time({job="shop"}[2d])';
+  assert.match(await strobe.command("query", expression), /\b6\b/);
+});
+
 test("strobe query does not print a histogram as a number", () =>
   assert.rejects(strobe.command("query", "last_over_time(live[1h])"), /native histogram/));
 

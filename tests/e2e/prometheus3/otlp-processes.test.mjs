@@ -52,6 +52,23 @@ test("a restarted process keeps its series, and deltas still add up", async () =
   assert.deepEqual(await seriesOf("deltas", 4), ["orders_total{} 15"]);
 });
 
+test("processes that differ in a promoted attribute keep their labels, and the others are told apart", async () => {
+  const strobe = await startBroker([], { scraping: { otlp: { promote_resource_attributes: ["service.version"] } } });
+  for (const at of [1, 2]) {
+    for (const [pid, version] of ["a", "b", "b"].entries()) {
+      const resource = { "service.name": "j", "service.version": version, "process.pid": String(pid) };
+      const counted = point(minute(at) + pid, { startTimeUnixNano: `${minute(0)}000000`, asDouble: pid });
+      await exportMetrics(strobe, resource, [counter("orders", [counted])]);
+    }
+  }
+  assert.deepEqual(await lines(strobe, "orders_total", instant(minute(3)), ["job"]), [
+    "orders_total{instance=2,service_version=b} 2",
+    "orders_total{service_version=a} 0",
+    "orders_total{service_version=b} 1",
+  ]);
+  await strobe.stop();
+});
+
 for (const [otlp, wanted] of [
   [
     { promote_resource_attributes: ["host.name"], keep_identifying_resource_attributes: true },

@@ -80,7 +80,7 @@ fn store(call: &ServiceCall<'_, MetricServices>) -> Result<Option<RejectedPoints
         queries
             .run_for(call, |query| query.engine.instant(text, at_ms, query.limits, query.deadline))
     };
-    let processes = RequestProcesses::new(&writes.unnamed_processes, &query);
+    let processes = RequestProcesses::new(&writes.unnamed_processes, &origin.scope, &query);
     let policy = OtlpPolicy {
         promoted: promoted_attributes,
         translation: &translation,

@@ -112,7 +112,8 @@ impl ServiceClient {
                     }),
             };
             failure = found.as_ref().err().cloned();
-            failures_in_a_row = if found.is_ok() { 0 } else { failures_in_a_row + 1 };
+            let has_answered = failure.as_ref().is_none_or(|why| why.contains("HTTP status"));
+            failures_in_a_row = if has_answered { 0 } else { failures_in_a_row + 1 };
             parts.insert(format!("service {service}"), found);
         }
         Ok(parts)

@@ -58,7 +58,7 @@ impl<'a> HistogramTable<'a> {
         let held = meter.memory.held();
         match self.evaluation.vector(expr, self.steps) {
             Err(_) if histograms.take_refusal() => meter.memory.settle(held, 0)?,
-            floats => return floats,
+            floats => return floats.map(without_handles),
         }
 
         let mut all = Vector::new();
@@ -74,7 +74,7 @@ impl<'a> HistogramTable<'a> {
             all.push(series);
             self.charge()
         })?;
-        all.extend(floats);
+        all.extend(without_handles(floats));
         all.sort_by(|a, b| a.labels.cmp(&b.labels));
         merge_equal_labels(drop_empty(all), meter)
     }
@@ -128,6 +128,11 @@ impl<'a> HistogramTable<'a> {
         self.evaluation.meter.memory.release(self.charged_bytes.get());
         Ok(drop_empty(vector))
     }
+}
+
+/// A sender may have stored any NaN.
+fn without_handles(floats: Vector) -> Vector {
+    map_samples(floats, |value, _| if value.is_nan() { f64::NAN } else { value })
 }
 
 /// Arithmetic makes only quiet NaNs, and [`ABSENT`] is below this.

@@ -53,11 +53,21 @@ impl FunctionCall<'_> {
         index: usize,
         compute: impl Fn(&NativeHistogram, usize) -> f64,
     ) -> Result<HistogramOperand, QueryError> {
+        let are_left_out = &self.evaluation.histograms.are_left_out;
+        let were_left_out = are_left_out.swap(false, Ordering::Relaxed);
+        let operand = self.read_histograms(index, compute);
+        are_left_out.store(were_left_out, Ordering::Relaxed);
+        operand
+    }
+
+    fn read_histograms(
+        &self,
+        index: usize,
+        compute: impl Fn(&NativeHistogram, usize) -> f64,
+    ) -> Result<HistogramOperand, QueryError> {
         let Evaluation { histograms, meter, .. } = self.evaluation;
         let held = meter.memory.held();
-        let were_left_out = histograms.are_left_out.swap(false, Ordering::Relaxed);
         let floats = self.vector(index);
-        histograms.are_left_out.store(were_left_out, Ordering::Relaxed);
         if !histograms.was_refused.swap(false, Ordering::Relaxed) {
             return Ok(HistogramOperand { computed: Vector::new(), floats: floats? });
         }

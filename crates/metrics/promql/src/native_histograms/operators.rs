@@ -11,7 +11,7 @@ use crate::value::{
 use promql_parser::parser::token::{T_ATAN2, T_DIV, T_MUL};
 use promql_parser::parser::value::ValueType;
 use promql_parser::parser::{BinaryExpr, Expr};
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeSet;
 use strobe_formats::native_histogram::{BucketScale, NativeHistogram};
 
@@ -57,7 +57,13 @@ impl Evaluation<'_> {
         let returns_bool = modifier.is_some_and(|modifier| modifier.return_bool);
         let compare = if returns_bool { ComparisonMode::Bool } else { ComparisonMode::Filter };
         let mismatches = RefCell::new(BTreeSet::new());
+        let shortage = OnceCell::new();
         let apply = |left: f64, right: f64| {
+            // A join can make far more histograms than its operands have.
+            if shortage.get().is_some() || table.charge().map_err(|why| shortage.set(why)).is_err()
+            {
+                return ABSENT;
+            }
             apply_to_samples(&table, operator, [left, right], compare).unwrap_or_else(|mismatch| {
                 mismatches.borrow_mut().insert(mismatch);
                 ABSENT
@@ -65,6 +71,7 @@ impl Evaluation<'_> {
         };
         let matching = binary::VectorMatching::new(operator, modifier).computing(&apply);
         let mut vector = drop_empty(binary::matched(&matching, &left, &right, &self.meter)?);
+        shortage.into_inner().map_or(Ok(()), Err)?;
         if expr.op.id() == T_ATAN2 {
             vector = drop_names(vector);
         }
