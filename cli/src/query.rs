@@ -53,19 +53,34 @@ pub(crate) fn run(args: &QueryArgs) -> Result<(), String> {
         print(&body);
         return Ok(());
     }
-    let answer: Value = serde_json::from_str(&body).map_err(|why| why.to_string())?;
-    if items(&answer["data"]["result"])
-        .iter()
-        .any(|it| it.get("histogram").or_else(|| it.get("histograms")).is_some())
-    {
-        return Err("the result is a native histogram: apply histogram_quantile or histogram_count, or use --json".to_owned());
-    }
+    let mut answer: Value = serde_json::from_str(&body).map_err(|why| why.to_string())?;
+    leave_out_histograms(&mut answer)?;
     if args.export.is_requested() {
         return command_result(samples::write(&args.export, &answer));
     }
     let data = answer.get("data").ok_or("the broker's response has no data")?;
     print(&format_data(data));
     print_warnings(&answer);
+    Ok(())
+}
+
+/// Keeps the series that have numbers, and adds a warning if there were histograms. Fails if there is nothing else.
+fn leave_out_histograms(answer: &mut Value) -> Result<(), String> {
+    const ADVICE: &str = "apply histogram_quantile or histogram_count, or use --json";
+    let has_histograms =
+        |it: &Value| it.get("histogram").or_else(|| it.get("histograms")).is_some();
+    let series = answer.pointer_mut("/data/result").and_then(Value::as_array_mut);
+    let Some(series) = series.filter(|series| series.iter().any(has_histograms)) else {
+        return Ok(());
+    };
+
+    series.retain(|it| it.get("value").is_some() || !items(&it["values"]).is_empty());
+    if series.is_empty() {
+        return Err(format!("the result is a native histogram: {ADVICE}"));
+    }
+    let mut warnings = items(&answer["warnings"]).to_vec();
+    warnings.push(format!("the result's native histograms are left out: {ADVICE}").into());
+    answer["warnings"] = warnings.into();
     Ok(())
 }
 

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { instant, result, values } from "./support/client.mjs";
+import { instant, query, values } from "./support/client.mjs";
 import { assertSameData } from "./support/compare.mjs";
 import { floatSeries, minute, sequence } from "./support/float-data.mjs";
 import { CASES, HISTOGRAM_TIMES, histogramQueries, histogramSeries } from "./support/histogram-data.mjs";
@@ -52,7 +52,9 @@ test("histograms that reach both brokers equal those of Prometheus", async () =>
   await write(brokers[1], part(18, 40), 2);
   for (const strobe of brokers) {
     await assertSameData({ strobe, prometheus }, histogramQueries("latency"), HISTOGRAM_TIMES);
-    await assert.rejects(result(strobe, "max(latency)", instant(minute(10))), /native histogram/);
+    const { data, infos } = await query(strobe, "max(latency)", instant(minute(10)));
+    assert.deepEqual(data.result, []);
+    assert.match(String(infos), /histogram/);
   }
 });
 

@@ -43,12 +43,12 @@ test("functions that ignore values see one sample for each histogram", async () 
   assert.deepEqual(await values(strobe, 'timestamp(wait{instance="web-0"})', when), [minute(10) / 1000]);
 });
 
-test("a selector without a name has histograms too, unless the result cannot", async () => {
+test("a selector without a name has histograms too, and strobe query prints its numbers", async () => {
   assert.deepEqual(await values(strobe, 'count({job="shop"})', instant(minute(10))), [3]);
   assert.match(await strobe.command("query", 'last_over_time({job="shop"}[2d])'), /level/);
 });
 
-test("histograms are joined within a function, also where the result leaves others out", async () => {
+test("histograms are joined within a function, beside a selector without a name", async () => {
   const expression = 'histogram_count(live + live) or last_over_time({job="shop"}[2d])';
   assert.match(await strobe.command("query", expression), /\b6\b/);
 });

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { instant, lines, values } from "./support/client.mjs";
 import { minute } from "./support/float-data.mjs";
-import { counter, DELTA, exportMetrics, point } from "./support/otlp.mjs";
+import { counter, DELTA, exportMetrics, gauge, point } from "./support/otlp.mjs";
 import { startBroker, startCluster, stopAll } from "./support/servers.mjs";
 
 let cluster;
@@ -41,6 +41,20 @@ test("a process that only shows later that it is still running is told apart too
   await send(cluster[0], "late", { pid: 1, at: 2, value: 100 });
   await send(cluster[0], "late", { pid: 2, from: 1.1, at: 2.2, value: 10 });
   assert.deepEqual(await seriesOf("late", 3), ["orders_total{instance=web-1:1} 100", "orders_total{} 10"]);
+});
+
+test("gauges of two hosts at the same time are both stored, and the hosts' deltas still add up", async () => {
+  const resource = (host) => ({ "service.name": "gauges", "host.name": host });
+  for (const [host, asDouble] of Object.entries({ a: 5, b: 100 })) {
+    const counted = point(minute(1), { startTimeUnixNano: `${minute(0)}000000`, asDouble });
+    const metrics = [gauge("level", [point(minute(1), { asDouble })]), counter("orders", [counted], DELTA)];
+    await exportMetrics(cluster[0], resource(host), metrics);
+  }
+  assert.deepEqual(await lines(cluster[0], "level", instant(minute(2)), ["job"]), [
+    "level{instance=b} 100",
+    "level{} 5",
+  ]);
+  assert.deepEqual(await values(cluster[0], 'sum(orders_total{job="gauges"})', instant(minute(2))), [105]);
 });
 
 test("a restarted process keeps its series, and deltas still add up", async () => {

@@ -35,14 +35,15 @@ test("equal deltas of two scopes and 20 processes add up, and count once in a re
 });
 
 test("processes that share a series in separate requests add up as deltas, and are told so otherwise", async () => {
-  const resource = (host) => ({ "service.name": "apart", "host.name": host });
+  // A host name or a pid would give the second process a series of its own.
+  const resource = (zone) => ({ "service.name": "apart", "cloud.availability_zone": zone });
   const level = (asDouble) => [gauge("level", [point(minute(1), { asDouble })])];
   for (const _ of [1, 2]) assert.equal(await tryExport(strobe, resource("a"), level(5)), undefined);
   assert.match((await tryExport(strobe, resource("b"), level(100))).errorMessage, /same series and time/);
   assert.deepEqual(await values(strobe, "level", instant(minute(1))), [5]);
 
   // These times are before the broker's start, as in a backlog.
-  for (const host of ["a", "b", "a"]) assert.equal(await tryExport(strobe, resource(host), deltas(1)), undefined);
+  for (const zone of ["a", "b", "a"]) assert.equal(await tryExport(strobe, resource(zone), deltas(1)), undefined);
   for (const total of deltaQueries("apart"))
     assert.deepEqual(await values(strobe, total, instant(minute(2))), [6], total);
 });

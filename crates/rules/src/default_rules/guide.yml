@@ -644,7 +644,7 @@ ForwardingFailing:
   meaning: 'An output for metrics lags or drops samples, or aggregates are incomplete.'
 
 DiscoveryFailing:
-  meaning: 'A job of prometheus.yml cannot refresh its targets, so new ones are not scraped.'
+  meaning: 'A scrape job cannot refresh its targets, so new ones are not scraped.'
 
 LogOutputBehind:
   meaning: 'An output for logs is over {threshold} seconds behind.'

@@ -110,7 +110,7 @@ fn any_broker_answers_for_all() {
     let begun = now();
     let (found, warnings) = cluster.query(0, "count by (instance) (node_load1)");
     println!("asked at once: {} hosts after {:?}, {warnings:?}", found.len(), begun.elapsed());
-    assert!(warnings.len() == 1 && warnings[0].contains("broker 3"), "{warnings:?}");
+    assert_warns_once(&warnings, "broker 3");
 
     // The query waits for the dead broker's copy. In a cluster this young, there may be none yet.
     let is_copied = warnings[0].contains("answers, and may lack");
@@ -119,7 +119,7 @@ fn any_broker_answers_for_all() {
     agents.wait_until_all_are_heard();
     let (found, warnings) = cluster.query(1, "count by (instance) (node_load1)");
     assert_eq!(found.into_keys().collect::<Vec<_>>(), all, "they are taken by others");
-    assert!(warnings.len() == 1 && warnings[0].contains("is not connected"), "{warnings:?}");
+    assert_warns_once(&warnings, "is not connected");
 
     cluster.restart(2);
     cluster.wait_until_balanced();
@@ -285,7 +285,7 @@ fn a_leader_that_is_cut_off_does_no_harm() {
         let other = (leader + 1) % 3;
         let (_, warnings) = cluster.query(other, "count by (instance) (node_load1)");
         println!("{reach:?} reached: another leader after {elected:?}; {warnings:?}");
-        assert!(warnings.len() == 1 && warnings[0].contains(&format!("broker {}", leader + 1)));
+        assert_warns_once(&warnings, &format!("broker {}", leader + 1));
         let gaps = watch.join().expect("the watch ends");
         println!("agents' gaps {gaps:?}");
         assert!(gaps.iter().all(|gap| *gap < CUT_MAX), "{gaps:?}");
@@ -294,6 +294,13 @@ fn a_leader_that_is_cut_off_does_no_harm() {
         agents.wait_until_all_are_heard();
     }
     println!("{}", cluster.judge(agents));
+}
+
+/// While agents look for another broker, an answer may also warn of their late samples.
+#[track_caller]
+fn assert_warns_once(warnings: &[String], text: &str) {
+    let others = Vec::from_iter(warnings.iter().filter(|it| !it.contains("have not delivered")));
+    assert!(matches!(others[..], [only] if only.contains(text)), "{warnings:?}");
 }
 
 /// An operator's mistakes are said, and what a drained broker had is with the others without a gap.
