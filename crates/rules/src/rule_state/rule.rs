@@ -4,7 +4,7 @@ use super::absent_hosts::{AbsentHosts, NOT_ALWAYS_ON, is_switched_off};
 use super::active_alert::{ActiveAlert, AlertProvenance, DoubtCause, PendingBreaks};
 use super::admission::admit;
 use super::evidence::{AbsenceVerdict, DataGap, EvidenceGatherer, RETIRED, has_host_returned};
-use super::round::EvaluationRound;
+use super::round::{EvaluationRound, INSTANCE, UP};
 use super::source::RecordedSample;
 use crate::default_rules::is_heartbeat;
 use crate::labels::{ALERT_NAME, LabelFingerprint, LabelSet};
@@ -65,6 +65,12 @@ impl RuleState {
     #[must_use]
     pub fn partial_reason(&self) -> Option<&str> {
         self.gap.as_ref().map(|gap| gap.reason.as_str())
+    }
+
+    /// Returns the hosts that this rule has an alert about, if it is a rule about lost hosts.
+    pub fn lost_instances(&self) -> impl Iterator<Item = &str> {
+        let alerts = self.definition.reads(UP).then(|| self.alerts());
+        alerts.into_iter().flatten().map(|alert| alert.series.value(INSTANCE))
     }
 
     /// Moves the times from which `for` and `keep_firing_for` count.
