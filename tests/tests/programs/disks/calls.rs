@@ -25,22 +25,27 @@ fn injected(note: &Path, call: &str) -> usize {
     text.lines().filter(is).count()
 }
 
-/// Whose sync failed first, and how often it was synced behind that.
-fn failed_first(note: &Path) -> (String, usize) {
+/// Returns the first file of the WAL whose sync failed, and how often it was synced afterwards.
+///
+/// The same thread syncs the registry now and then, so that may be the first file to fail.
+fn first_failed_wal_file(note: &Path) -> (String, usize) {
     let text = std::fs::read_to_string(note).expect("it was there");
     let lines: Vec<&str> = text.lines().collect();
-    let failed =
-        lines.iter().position(|line| line.contains("(INJECTED)") && line.contains("fdatasync"));
-    let (before, after) = lines.split_at(failed.expect("one failed") + 1);
+
     // `PID fdatasync(5</its/path>) = 0`, or in two lines, of which the first has the path.
-    let thread = before.last().and_then(|line| line.split(' ').next()).expect("a number");
     let path = |line: &&str| {
         let path = line.split_once("fdatasync(")?.1.split_once('<')?.1;
         path.split_once('>').map(|(path, _)| path.to_owned())
     };
-    let own = before.iter().rev().filter(|line| line.split(' ').next() == Some(thread));
-    let file = own.clone().find_map(path).expect("it has a path");
-    let again = after.iter().filter(|line| path(line).as_ref() == Some(&file)).count();
+    let is_failed =
+        |at: &usize| lines[*at].contains("(INJECTED)") && lines[*at].contains("fdatasync");
+    let mut failures = (0..lines.len()).filter(is_failed).map(|at| {
+        let thread = lines[at].split(' ').next();
+        let mut own = lines[..=at].iter().rev().filter(|line| line.split(' ').next() == thread);
+        (at, own.find_map(path).expect("it has a path"))
+    });
+    let (at, file) = failures.find(|(_, file)| file.contains("/store/wal/")).expect("one failed");
+    let again = lines[at + 1..].iter().filter(|line| path(line).as_ref() == Some(&file)).count();
     (file, again)
 }
 
@@ -54,8 +59,8 @@ fn a_sync_that_fails_is_believed() {
     let agents = Agents::start(&cluster, 4);
     wait("its syncs fail", || 3 <= injected(&note, "fdatasync"));
     agents.wait_until_all_are_heard();
-    let (file, again) = failed_first(&note);
-    assert!(file.contains("/store/wal/") && again == 0, "{file} was synced {again} times more");
+    let (file, again) = first_failed_wal_file(&note);
+    assert_eq!(again, 0, "{file} was synced again");
     println!("{} frames, each once", judge(cluster, agents));
 }
 
