@@ -6,7 +6,7 @@
 //!
 //! Such a host's samples and lines are stored here, where queries find them like those of a host that has moved. Its shard
 //! stays, since the owner's other agents may be well. The owner still writes the host's `up`, and is told twice a second
-//! that the host is alive. Each stay is twice as long as the one before, because a failed return delays the host's rows.
+//! that the host is alive. Later stays are longer than the first, because a failed return delays the host's rows.
 //!
 //! There is at most one record for each host with a certificate.
 
@@ -196,7 +196,9 @@ const SEARCH_MAX: Duration = Duration::from_secs(10);
 /// Less than the silence after which any host is down.
 const HEARD_LATELY: Duration = Duration::from_secs(2);
 const REMEMBERED: Duration = Duration::from_secs(30);
-const STAY_MIN: Duration = Duration::from_secs(5);
+/// Answers warn for about 10 s after each failed return, and hosts try at different times. With a shorter stay, the
+/// warnings about a few hosts would leave no time for a whole answer.
+const STAY_MIN: Duration = Duration::from_secs(30);
 const STAY_MAX: Duration = Duration::from_secs(60);
 
 #[cfg(test)]
@@ -204,7 +206,7 @@ mod tests {
     use super::*;
     use crate::system::clock::monotonic;
 
-    /// Returns the seconds at which a host is reported as alive. Its stay ends at 5 s, and its frames at `last_frame`.
+    /// Returns the seconds at which a host is reported as alive. Its stay ends at 30 s, and its frames at `last_frame`.
     fn reported_seconds(last_frame: u8) -> Vec<u8> {
         let (host, start) = (HostId(7), monotonic());
         let mut sessions = FallbackSessions::default();
@@ -216,15 +218,15 @@ mod tests {
             sessions.end_stays(|_| true, now);
             let report = sessions.take_report(|_| Some((*second).min(last_frame).into()), now);
             assert_eq!(decode_report(&encode_report(&report)), report);
-            assert!(report.iter().all(|live| live.is_searching == (*second >= 5)));
+            assert!(report.iter().all(|live| live.is_searching == (*second >= 30)));
             !report.is_empty()
         };
-        (0..20).filter(is_reported).collect()
+        (0..45).filter(is_reported).collect()
     }
 
     #[test]
     fn a_host_is_vouched_for_on_its_way_back_only_if_it_left_alive() {
-        assert_eq!(reported_seconds(4), Vec::from_iter(0..15));
+        assert_eq!(reported_seconds(29), Vec::from_iter(0..40));
         assert_eq!(reported_seconds(1), [0, 1]);
     }
 }

@@ -114,10 +114,11 @@ fn judge_steps(cluster: &Cluster, link: BrokenLink, connected: &[usize], interfa
     let length = Duration::from_secs(few_or_all(25, 130));
     let judge = |at: usize| {
         let mut has_recovered = !connected.contains(&at);
+        let mut step = String::new();
         while cut_at.elapsed() < length {
             let since = cut_at.elapsed();
             let answer = ask(cluster, at);
-            let step = format!("{link:?}, broker {}, after {since:?}: {answer:?}", at + 1);
+            step = format!("{link:?}, broker {}, after {since:?}: {answer:?}", at + 1);
 
             assert_eq!(answer.down_hosts, 0, "{step}");
             if !answer.has_warning {
@@ -127,7 +128,7 @@ fn judge_steps(cluster: &Cluster, link: BrokenLink, connected: &[usize], interfa
             has_recovered |= is_complete(&answer, interfaces);
             pause(250);
         }
-        assert!(has_recovered, "{link:?}: broker {} never answers in full", at + 1);
+        assert!(has_recovered, "no answer was complete, up to {step}");
     };
 
     std::thread::scope(|scope| {
