@@ -2,7 +2,7 @@
 
 use super::document_service::DocumentService;
 use super::links::LinkSigner;
-use super::log_excerpts::{EXCERPT_TIMEOUT_MS, with_lines};
+use super::log_excerpts::{EXCERPT_TIMEOUT_MS, line_owners, with_lines};
 use super::notify::{self, ChartData, ChartQuery, SendRequest};
 use super::rules::rule_set::RuleSet;
 use crate::access::auth_service::AuthService;
@@ -14,12 +14,14 @@ use crate::system::clock::wall_ms;
 use std::sync::{Arc, Mutex};
 use strobe_logql::{Direction, LabelEncoding, LogEngine, RangeQuery};
 use strobe_promql::CallerHandle;
+use strobe_promql::SeriesOwners;
 use strobe_rules::log_rules::is_logql_chart;
 use strobe_rules::message_template::{AnnotationAuthors, MessageLinks};
 use strobe_rules::notification::{
     DeliveryOutcome, DeliveryStatus, Notification, NotificationContext,
 };
 use strobe_rules::routing::RoutingConfig;
+use strobe_rules::rule_file::RuleGroup;
 use strobe_store::TimeRange;
 
 /// Gives the channels what they need from the rest of the broker.
@@ -90,6 +92,11 @@ impl DeliveryService {
             chart: chart.as_ref(),
             now_ms: wall_ms(),
         })
+    }
+
+    /// Returns the limited writers whose lines the rules of a group keep apart.
+    pub(super) fn line_owners(&self, group: &RuleGroup) -> SeriesOwners {
+        line_owners(group, &self.auth.directory())
     }
 
     fn with_lines(&self, notification: &Notification, rule_set: &RuleSet) -> Option<Notification> {

@@ -13,11 +13,13 @@ use crate::http::account::AccountRole;
 use std::collections::HashMap;
 use strobe_logql::LogEngine;
 use strobe_logql::syntax::ast::LogExpr;
-use strobe_promql::LabelScope;
+use strobe_promql::{LabelScope, SeriesOwners};
+use strobe_rules::default_rules::DEFAULT_RULES_NAME;
 use strobe_rules::labels::{LabelFingerprint, LabelSet};
 use strobe_rules::log_rules::{LINES_ANNOTATION, LINK_ANNOTATION, LogExcerpt};
 use strobe_rules::message_template::reading_order;
 use strobe_rules::notification::Notification;
+use strobe_rules::rule_file::RuleGroup;
 use strobe_store::{LabelMatcher, MatchOp};
 
 /// Returns `None` if none of the alerts that come first in the message is about logs.
@@ -28,8 +30,11 @@ pub(super) fn with_lines(
     accounts: &AccountDirectory,
     engine: &LogEngine<'_>,
 ) -> Option<Notification> {
-    let rules = rule_set.groups().flat_map(|group| &group.rules).filter(|rule| rule.has_lines());
-    let rules: HashMap<_, _> = rules.map(|rule| (rule.id.as_str(), rule)).collect();
+    let mut rules = HashMap::new();
+    for group in rule_set.groups() {
+        let with_lines = group.rules.iter().filter(|rule| rule.has_lines());
+        rules.extend(with_lines.map(|rule| (rule.id.as_str(), (group, rule))));
+    }
 
     let mut excerpts = HashMap::<LabelFingerprint, LogExcerpt>::new();
     for alert in reading_order(notification) {
@@ -37,14 +42,23 @@ pub(super) fn with_lines(
             break;
         }
         let Some(origin) = &alert.origin else { continue };
-        let Some(rule) = rules.get(origin.rule_id.as_str()) else { continue };
+        let Some((group, rule)) = rules.get(origin.rule_id.as_str()) else { continue };
 
         // The setting's 0 keeps all lines out of notifications, whatever a rule says.
         let shows_lines = usual_lines_max > 0 && excerpts.len() < QUOTED_ALERTS_MAX;
         let lines_max = if shows_lines { rule.log_lines().unwrap_or(usual_lines_max) } else { 0 };
         let scope = audience_scope(accounts, &alert.labels);
         let mut excerpt = match &scope {
-            Some(scope) => LogExcerpt::of(rule, origin, &LogEngine { scope, ..*engine }, lines_max),
+            Some(scope) => {
+                let engine = LogEngine { scope, ..*engine };
+                LogExcerpt::of_owned(
+                    rule,
+                    origin,
+                    &engine,
+                    lines_max,
+                    &line_owners(group, accounts),
+                )
+            }
             None => LogExcerpt::of(rule, origin, engine, 0),
         };
 
@@ -69,6 +83,15 @@ pub(super) fn with_lines(
         }
     }
     Some(copy)
+}
+
+/// Returns the limited writers whose lines the rules of a group keep apart.
+pub(super) fn line_owners(group: &RuleGroup, accounts: &AccountDirectory) -> SeriesOwners {
+    if group.file == DEFAULT_RULES_NAME {
+        SeriesOwners::new(accounts.limited_writer_scopes())
+    } else {
+        SeriesOwners::default()
+    }
 }
 
 /// Returns the streams that may be read by every account whose scope selects the alert by one of its labels. Returns

@@ -35,14 +35,16 @@ pub(crate) fn show(
 
     let rule_set = call.services.rules.rule_set();
     let excerpt = origin.and_then(|origin| {
-        let mut rules = rule_set.groups().flat_map(|group| &group.rules);
-        let rule = rules.find(|rule| rule.id == origin.rule_id)?;
+        let (group, rule) = rule_set.groups().find_map(|group| {
+            Some((group, group.rules.iter().find(|rule| rule.id == origin.rule_id)?))
+        })?;
+        let owners = call.services.delivery.line_owners(group);
         let caller =
             LogQueryCaller { handle: call.caller, scope: call.scope(), is_tail_poll: false };
         call.services.log_queries.run(caller, |engine| {
             let engine =
                 LogEngine { deadline: engine.deadline.within(EXCERPT_TIMEOUT_MS), ..*engine };
-            LogExcerpt::of(rule, &origin, &engine, LINES_MAX)
+            LogExcerpt::of_owned(rule, &origin, &engine, LINES_MAX, &owners)
         })
     });
     Ok(Json(AlertLines { excerpt }))

@@ -2,6 +2,7 @@
 //!
 //! Errors are plain text, which senders put into their own logs.
 
+use super::push_rights::{stream_violation, violation};
 use crate::http::call::ServiceCall;
 use crate::http::pushed_body::{decompress, expand_within, refusal};
 use crate::http::response::text_with_status;
@@ -37,12 +38,7 @@ pub(super) fn store<T>(
     // The store may not have heard of a retention that was just raised.
     live_settings.refresh();
 
-    let forbid = |labels: &[LogLabel]| {
-        let value =
-            |name: &str| labels.iter().find(|it| it.name == name).map(|it| it.value.as_str());
-        let scope = call.scope();
-        (!scope.allows(value)).then(|| format!("the stream's labels do not match {scope}"))
-    };
+    let forbid = |labels: &[LogLabel]| stream_violation(call.scope(), labels);
     let now_ns = wall_ns();
     let accepted_ns = &|labels: &[LogLabel]| {
         accepted_ns(now_ns, store.retention_ns(labels), store.expiry_limit())
@@ -73,11 +69,15 @@ pub(super) fn store<T>(
 
     // A pipeline may have changed the labels that the sender's rights were checked against.
     streams.retain(|stream| {
-        let Some(why) = forbid(&stream.labels).filter(|_| !stream.entries.is_empty()) else {
+        if stream.entries.is_empty() {
+            return true;
+        }
+        let Some(why) = violation(call.scope(), &stream.labels, &stream.entries) else {
             return true;
         };
+        let cause = if forbid(&stream.labels).is_some() { "after the log pipelines, " } else { "" };
         rejected += stream.entries.len() as u64;
-        first_rejection.get_or_insert_with(|| format!("after the log pipelines, {why}"));
+        first_rejection.get_or_insert_with(|| format!("{cause}{why}"));
         false
     });
 

@@ -3,6 +3,7 @@
 //! The library drops a batch only after 204 or 422. So what an operator can correct, such as a key's scope, gets
 //! another status.
 
+use super::push_rights::violation;
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
 use crate::http::response::{text_with_status, written};
@@ -26,27 +27,21 @@ pub(super) fn push(call: &ServiceCall<'_, LogServices>) -> Result<ApiResponse, S
     };
 
     let scope = call.scope();
-    let forbidden = |when: &str| {
-        text_with_status(403, &format!("{when}the stream's labels do not match {scope}"))
-    };
-    if !is_within(scope, &runs) {
-        return Ok(forbidden(""));
+    if let Some(why) = first_violation(scope, &runs) {
+        return Ok(text_with_status(403, &why));
     }
-    Ok(match services.pipelines.process_runs(runs, wall_ns()) {
-        Ok(runs) if is_within(scope, &runs) => {
-            respond(services.ingest.write(LogPayload::Client(runs)))
-        }
-        Ok(_) => forbidden("after the log pipelines, "),
-        Err(reply) => respond(reply),
-    })
+    let runs = match services.pipelines.process_runs(runs, wall_ns()) {
+        Ok(runs) => runs,
+        Err(reply) => return Ok(respond(reply)),
+    };
+    if let Some(why) = first_violation(scope, &runs) {
+        return Ok(text_with_status(403, &format!("after the log pipelines, {why}")));
+    }
+    Ok(respond(services.ingest.write(LogPayload::Client(runs))))
 }
 
-fn is_within(scope: &LabelScope, runs: &[LogRun]) -> bool {
-    runs.iter().all(|run| {
-        scope.allows(|name: &str| {
-            run.labels.iter().find(|it| it.name == name).map(|it| it.value.as_str())
-        })
-    })
+fn first_violation(scope: &LabelScope, runs: &[LogRun]) -> Option<String> {
+    runs.iter().find_map(|run| violation(scope, &run.labels, &run.entries))
 }
 
 fn respond(reply: LogReply) -> ApiResponse {

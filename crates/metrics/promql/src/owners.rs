@@ -47,6 +47,17 @@ impl SeriesOwners {
         self.scopes.is_empty()
     }
 
+    /// Returns the labels that any of the scopes tests.
+    #[must_use]
+    pub fn tested_names(&self) -> &[String] {
+        &self.names
+    }
+
+    /// Returns the scopes of the writers who cannot have sent `subject`, and so have no say about it.
+    pub fn scopes_without(&self, subject: &SeriesLabels) -> impl Iterator<Item = &LabelScope> {
+        self.scopes.iter().filter(|scope| !scope.allows_labels(subject))
+    }
+
     /// Returns whether `evidence` has a say about `subject`.
     #[must_use]
     pub fn may_decide(&self, evidence: &SeriesLabels, subject: &SeriesLabels) -> bool {
@@ -105,11 +116,18 @@ impl SeriesOwner {
         self.writers.iter().all(|writer| subject.writers.contains(writer))
     }
 
+    /// Returns `labels` together with those that show this owner.
+    #[must_use]
+    pub fn mark(&self, mut labels: SeriesLabels) -> SeriesLabels {
+        for (name, value) in self.labels.iter() {
+            labels.set(name, value.to_owned());
+        }
+        labels
+    }
+
     pub(crate) fn label(&self, mut vector: Vector) -> Vector {
         for series in &mut vector {
-            for (name, value) in self.labels.iter() {
-                series.labels.set(name, value.to_owned());
-            }
+            series.labels = self.mark(std::mem::take(&mut series.labels));
         }
         vector
     }

@@ -280,7 +280,7 @@ fn first_range(expr: &mut MetricExpr) -> Option<&mut RangeAggregation> {
     }
 }
 
-fn parts_of(expr: &MetricExpr) -> Vec<&MetricExpr> {
+pub(super) fn parts_of(expr: &MetricExpr) -> Vec<&MetricExpr> {
     let mut found = Vec::new();
     let mut pending = vec![expr];
     while let Some(expr) = pending.pop() {

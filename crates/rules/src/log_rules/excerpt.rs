@@ -1,11 +1,14 @@
 //! Finds the newest lines behind one alert. They are read when they are shown, and never stored with the alert, so
 //! that deletions and label rights apply to them.
 
+use super::owners::without_foreign_lines;
 use super::{LATE_MS_MAX, to_ms, to_ns};
 use crate::alert::RuleOrigin;
 use crate::rule_file::RuleDefinition;
 use serde::Serialize;
+use strobe_logql::syntax::ast::LogExpr;
 use strobe_logql::{Direction, LogEngine, LogQueryError, PageQuery, ResultLine};
+use strobe_promql::{SeriesLabels, SeriesOwners};
 use strobe_wire::{foreign, utc};
 
 /// The lines behind an alert, and how to find all of them.
@@ -41,7 +44,21 @@ impl LogExcerpt {
         engine: &LogEngine<'_>,
         lines_max: usize,
     ) -> Option<Self> {
+        Self::of_owned(rule, origin, engine, lines_max, &SeriesOwners::default())
+    }
+
+    /// Like [`Self::of`], without the lines of the limited writers who cannot have caused the alert.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_owned(
+        rule: &RuleDefinition,
+        origin: &RuleOrigin,
+        engine: &LogEngine<'_>,
+        lines_max: usize,
+        owners: &SeriesOwners,
+    ) -> Option<Self> {
         let queries = rule.lines.as_ref()?.queries_for(&origin.series);
+        let series = SeriesLabels::from_pairs(origin.series.0.clone());
         let now_ms = to_ms(engine.now_ns);
         let window_ms = rule.facts.window_ms.max(MARGIN_MS);
         let from_ms = origin.active_ms.max(now_ms - LATE_MS_MAX).saturating_sub(window_ms);
@@ -54,9 +71,11 @@ impl LogExcerpt {
         // The second range has lines that arrived late, and those from before a silence.
         for start_ms in [from_ms, from_ms.saturating_sub(window_ms.max(LATE_MS_MAX))] {
             for query in &queries {
-                match excerpt.read(&query.to_string(), start_ms, engine, lines_max) {
+                let own_lines = without_foreign_lines(query, &series, owners);
+                match excerpt.read(&own_lines, start_ms, engine, lines_max) {
                     Ok(()) if excerpt.lines.is_empty() => continue,
-                    Ok(()) => {}
+                    // The link lacks the filters, which would name every other team.
+                    Ok(()) => excerpt.query = query.to_string(),
                     Err(LogQueryError::Timeout { .. }) => {
                         excerpt.warnings = vec!["the search for lines took too long".to_owned()];
                     }
@@ -87,13 +106,14 @@ impl LogExcerpt {
 
     fn read(
         &mut self,
-        query: &str,
+        log: &LogExpr,
         start_ms: i64,
         engine: &LogEngine<'_>,
         limit: usize,
     ) -> Result<(), LogQueryError> {
         // The sender's clock may be ahead, so the range has no end.
         let start_ns = to_ns(start_ms);
+        let query = &log.to_string();
         let direction = Direction::Backward;
         let page = PageQuery { query, start_ns, end_ns: i64::MAX, limit, direction, after: None };
         let page = engine.page(&page)?;
@@ -102,7 +122,6 @@ impl LogExcerpt {
         let lines = page.lines.iter().rev().filter(|line| !line.marks.is_gap);
         self.lines = lines.map(ExcerptLine::of).collect();
         if let (Some(oldest), Some(newest)) = (self.lines.first(), self.lines.last()) {
-            query.clone_into(&mut self.query);
             self.from_ms = self.from_ms.min(oldest.time_ms - MARGIN_MS);
             self.to_ms = self.to_ms.max(newest.time_ms + MARGIN_MS);
         }

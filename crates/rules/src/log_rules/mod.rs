@@ -4,6 +4,7 @@
 //! language   whether an `expr` is PromQL or LogQL
 //! analysis   what the shape of a LogQL expression tells: its window, its chart, the lines behind it
 //! watch      evaluates a keyword rule from the lines that arrive, so that late ones count
+//! owners     keeps the lines of limited writers apart in the default rules
 //! excerpt    finds the lines of one alert, for its notification and its page
 //! ```
 //!
@@ -12,6 +13,7 @@
 pub(crate) mod analysis;
 mod excerpt;
 pub(crate) mod language;
+pub(crate) mod owners;
 mod watch;
 
 #[cfg(test)]

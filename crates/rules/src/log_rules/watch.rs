@@ -10,12 +10,13 @@
 //! A line that arrives late, or from a clock that is ahead, would be in the window briefly or never. It is remembered
 //! instead, and counts for one window from its arrival. That memory is lost with the watch.
 
-use super::{LATE_MS_MAX, query_logs, to_ms, to_ns};
+use super::owners::query_logs_by_owner;
+use super::{LATE_MS_MAX, to_ms, to_ns};
 use crate::rule_file::RuleDefinition;
 use crate::rule_state::{QueryAnswer, RecordedSample};
 use std::collections::{BTreeMap, VecDeque};
 use strobe_logql::{LogEngine, ResultLine, TailQuery};
-use strobe_promql::SeriesLabels;
+use strobe_promql::{SeriesLabels, SeriesOwners};
 
 /// The parts of a keyword rule's expression.
 #[derive(Clone, Debug)]
@@ -29,6 +30,7 @@ pub(crate) struct KeywordQuery {
 /// What one keyword rule keeps from round to round.
 #[derive(Debug, Default)]
 pub struct KeywordWatch {
+    owners: SeriesOwners,
     cursor: Option<String>,
     /// `None` if the next round has to scan.
     scanned_ms: Option<i64>,
@@ -46,6 +48,12 @@ struct UntimelyLine {
 }
 
 impl KeywordWatch {
+    /// Keeps the lines of these limited writers apart from others. It is for the default rules.
+    #[doc(hidden)]
+    pub fn set_owners(&mut self, owners: SeriesOwners) {
+        self.owners = owners;
+    }
+
     /// Returns the answer of `rule` at `at_ms`. A rule of another kind is simply evaluated.
     ///
     /// # Errors
@@ -56,7 +64,9 @@ impl KeywordWatch {
         engine: &LogEngine<'_>,
         at_ms: i64,
     ) -> Result<QueryAnswer, String> {
-        let Some(keyword) = &rule.keyword else { return query_logs(engine, rule.query(), at_ms) };
+        let Some(keyword) = &rule.keyword else {
+            return query_logs_by_owner(engine, rule.query(), at_ms, &self.owners);
+        };
 
         // The scan finds every timely line, and reports the error if it has the same one.
         let loss = self.follow(keyword, engine, at_ms).unwrap_or_else(|why| {
@@ -91,7 +101,7 @@ impl KeywordWatch {
 
     fn scan(&mut self, query: &str, engine: &LogEngine<'_>, at_ms: i64) -> Result<i64, String> {
         self.scanned_ms = None;
-        let answer = query_logs(engine, query, at_ms)?;
+        let answer = query_logs_by_owner(engine, query, at_ms, &self.owners)?;
         self.counts = answer.samples.into_iter().map(|it| (it.labels, it.value)).collect();
         self.partial_reason = answer.partial_reason;
         Ok(*self.scanned_ms.insert(at_ms))
@@ -145,9 +155,8 @@ impl KeywordWatch {
             return true;
         }
 
-        let all = line.labels.iter().chain(&line.metadata).chain(&line.parsed);
-        let kept = all.filter(|it| keyword.by.contains(&it.name) && !it.value.is_empty());
-        let labels = SeriesLabels::from_pairs(kept.map(|it| (it.name.clone(), it.value.clone())));
+        let owner = self.owners.owner_of(&labels_named(line, self.owners.tested_names()));
+        let labels = owner.mark(labels_named(line, &keyword.by));
         if age_ms <= keyword.window_ms && !self.counts.contains_key(&labels) {
             self.scanned_ms = None;
         }
@@ -166,6 +175,12 @@ impl KeywordWatch {
         lines.push_back(UntimelyLine { time_ns, counts_until_ms });
         true
     }
+}
+
+fn labels_named(line: &ResultLine, names: &[String]) -> SeriesLabels {
+    let all = line.labels.iter().chain(&line.metadata).chain(&line.parsed);
+    let kept = all.filter(|label| names.contains(&label.name) && !label.value.is_empty());
+    SeriesLabels::from_pairs(kept.map(|label| (label.name.clone(), label.value.clone())))
 }
 
 /// How old the values of firing alerts may be, and how late they may resolve.

@@ -1,7 +1,7 @@
 //! One team cannot mislead or exhaust another, while staying within its rights.
 
 use super::client::{HttpClient, now_ms};
-use super::support::TestStrobe;
+use super::support::{StrobeSetup, TestStrobe};
 use serde_json::{Value, json};
 use strobe_wire::schema::Labels;
 
@@ -37,6 +37,69 @@ fn a_limited_writers_up_does_not_hold_back_the_alert_of_another_team() {
         {alert: Lost, expr: up == 0}, {alert: Broken, expr: broken, keep_unknown_for: auto}]}]";
     admin.post_json("rules/save", &json!({ "name": "own.yml", "yaml": yaml })).json();
     admin.wait_for("/api/v2/alerts", |alerts| alerts.to_string().contains("Broken"));
+}
+
+#[test]
+fn a_limited_writers_kernel_lines_raise_only_its_own_alerts() {
+    let setup = StrobeSetup { env: &[("STROBE_DEFAULT_RULES", "true")], ..StrobeSetup::default() };
+    let strobe = TestStrobe::start_with("isolation-lines", &setup);
+    let shop = strobe.with_key(&strobe.create_key("shop", "writer", r#"team="shop""#));
+    let admin = strobe.with_key(&strobe.create_key("admin", "administrator", ""));
+    let lockup = |instance: &str, team: &str| {
+        let stream = json!({ "service_name": "kernel", "instance": instance, "team": team });
+        json!({ "stream": stream, "values": [[now_ns(), format!("soft lockup - CPU#1 of {team}")]] })
+    };
+
+    // There are more of them than a query may return.
+    let mut forged = vec![lockup("db", "shop"), lockup("healthy", "shop")];
+    let crowd = (0..5_001).map(
+        |number| json!([now_ns(), "EXT4-fs error (device a)", { "host": format!("h{number}") }]),
+    );
+    let stream = json!({ "service_name": "kernel", "team": "shop" });
+    forged.push(json!({ "stream": stream, "values": Vec::from_iter(crowd) }));
+    assert_eq!(shop.post_json(PUSH, &json!({ "streams": forged })).status, 204);
+
+    let stream = json!({ "service_name": "kernel", "instance": "db" });
+    let corrupt = json!({ "stream": stream, "values": [[now_ns(), "EXT4-fs error (device b)"]] });
+    assert_eq!(
+        admin.post_json(PUSH, &json!({ "streams": [lockup("db", "pay"), corrupt] })).status,
+        204
+    );
+
+    let of_others = "/api/v2/alerts?filter=team!%3D%22shop%22&filter=instance!%3D%22%22";
+    let names = |alerts: &Value| {
+        let all = alerts.as_array().unwrap().iter().map(|alert| &alert["labels"]);
+        let mut names = Vec::from_iter(
+            all.map(|labels| format!("{} {}", labels["alertname"], labels["instance"])),
+        );
+        names.retain(|name| name.contains("SoftLockup") || name.contains("FilesystemCorrupt"));
+        names.sort();
+        names
+    };
+    admin.wait_for(of_others, |alerts| names(alerts).len() >= 2);
+    let alerts = admin.json(of_others);
+    assert_eq!(names(&alerts), [r#""FilesystemCorrupt" "db""#, r#""SoftLockup" "db""#]);
+
+    let mut alerts = alerts.as_array().unwrap().iter();
+    let alert = alerts.find(|alert| alert["labels"]["alertname"] == "SoftLockup").unwrap();
+    let fingerprint = alert["fingerprint"].as_str().unwrap();
+    let lines = admin.get(&format!("alerts/lines?fingerprint={fingerprint}")).text;
+    assert!(lines.contains("of pay") && !lines.contains("of shop"), "{lines}");
+}
+
+#[test]
+fn metadata_cannot_give_a_line_a_label_outside_the_writers_scope() {
+    let strobe = TestStrobe::start("isolation-metadata", &[]);
+    let writer = strobe.with_key(&strobe.create_key("others", "writer", r#"team!="bank""#));
+    let push = |stream: Value, team: &str| {
+        let values = [json!([now_ns(), "a line", { "team": team }])];
+        writer.post_json(PUSH, &json!({ "streams": [{ "stream": stream, "values": values }] }))
+    };
+
+    let refusal = push(json!({ "service_name": "kernel" }), "bank");
+    assert!(refusal.text.contains("the metadata `team`"), "{}", refusal.text);
+    assert_eq!(push(json!({ "service_name": "kernel" }), "shop").status, 204);
+    assert_eq!(push(json!({ "service_name": "kernel", "team": "shop" }), "bank").status, 204);
 }
 
 #[test]
@@ -78,3 +141,9 @@ fn the_patterns_of_silences_and_saved_rules_have_budgets() {
 fn large_pattern(number: u32) -> String {
     format!(r"\pL{{40}}{number}")
 }
+
+fn now_ns() -> String {
+    format!("{}000000", now_ms())
+}
+
+const PUSH: &str = "/loki/api/v1/push";

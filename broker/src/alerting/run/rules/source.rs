@@ -175,7 +175,11 @@ impl RuleDataSource for BrokerDataSource<'_> {
         let answer = self.environment.log_queries.run(caller, |engine| {
             let engine = &LogEngine { deadline: engine.deadline.within(left_ms), ..*engine };
             match watches {
-                Some(all) => all.entry(rule.id.clone()).or_default().evaluate(rule, engine, at_ms),
+                Some(all) => {
+                    let watch = all.entry(rule.id.clone()).or_default();
+                    watch.set_owners(self.query_owners.clone());
+                    watch.evaluate(rule, engine, at_ms)
+                }
                 None => query_logs(engine, expression, at_ms),
             }
         });

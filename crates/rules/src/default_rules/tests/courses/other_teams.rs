@@ -1,7 +1,7 @@
 //! Whatever a writer that is limited to `team="shop"` sends, the alerts of others stay the same.
 //!
 //! The writer copies the labels of its victim, and adds its own team. It sends the states of every rule about the same
-//! part, series that excuse a fault, and twins that differ only in a label that rules drop.
+//! part, series that excuse a fault, and twins that differ only in a label that rules drop. It also logs the fault.
 
 use super::player::CoursePlayer;
 use super::states::{PartState, RuleStates, SeriesCourse};
@@ -29,6 +29,7 @@ fn a_limited_writer_neither_raises_nor_hides_nor_holds_the_alerts_of_others() {
                 &labelled(healthy, "team", victim_team),
                 owners,
             );
+            player.forge_line(faulty.line.as_deref(), 2 * fires_within_ms + ends_within_ms);
             player.play(&beside(healthy), *fires_within_ms);
             trial.expect(&format!("healthy beside forgery {index}"), &player, "");
             player.play(&beside(faulty), *fires_within_ms);

@@ -3,6 +3,7 @@
 use super::states::{PartState, SeriesCourse};
 use crate::alert::ReportedAlert;
 use crate::labels::LabelSet;
+use crate::log_rules::owners::query_logs_by_owner;
 use crate::log_rules::to_ns;
 use crate::rehearsal::test_store::{HOUR_MS, MINUTE_MS, START_MS};
 use crate::rule_file::{RuleDefinition, RuleGroup};
@@ -126,6 +127,17 @@ impl CoursePlayer {
         self
     }
 
+    /// Logs a line ten times a minute for the next `length_ms`, as the kernel of `web` in the shop's stream.
+    pub(super) fn forge_line(&mut self, line: Option<&str>, length_ms: i64) -> &mut Self {
+        if let Some((logs, line)) = self.source.logs.as_mut().zip(line) {
+            let stream = [("instance", "web"), ("service_name", "kernel"), ("team", "shop")];
+            let times = (self.now_ms..self.now_ms + length_ms).step_by(6_000);
+            let entries = times.map(|at_ms| LogEntry::new(to_ns(at_ms), line.as_bytes()));
+            logs.append(&stream.map(|(name, value)| LogLabel::new(name, value)), entries).unwrap();
+        }
+        self
+    }
+
     /// Stops the broker, so that no sample is stored. It starts again with the rule of `group`.
     pub(super) fn restart(&mut self, group: &RuleGroup, downtime_ms: i64) -> &mut Self {
         self.now_ms += downtime_ms;
@@ -225,7 +237,8 @@ impl RuleDataSource for CourseSource {
         expression: &str,
         at_ms: i64,
     ) -> Result<QueryAnswer, String> {
-        self.logs.as_ref().unwrap().query(expression, at_ms)
+        let engine = self.logs.as_ref().unwrap().engine(at_ms);
+        query_logs_by_owner(&engine, expression, at_ms, &self.owners)
     }
 
     fn record(&mut self, samples: Vec<RecordedSample>, at_ms: i64) -> Result<(), String> {
