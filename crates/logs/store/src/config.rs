@@ -60,6 +60,8 @@ pub struct RetentionRules(pub(crate) Arc<CompiledConfig>);
 pub(crate) struct StoreSizes {
     /// The memory at which a head is frozen.
     pub(crate) head_bytes: u64,
+    /// The memory at which a head that fills slowly is frozen, so that its lines get columns and filters.
+    pub(crate) slow_head_bytes: u64,
     /// In a page of a head, or of an index.
     pub(crate) page_chunks: usize,
     pub(crate) chunk_bytes: u64,
@@ -286,6 +288,8 @@ impl CompiledConfig {
 impl StoreSizes {
     pub(crate) const DEFAULT: Self = Self {
         head_bytes: 16 << 20,
+        // 8 of them are still a small segment, and so end up in a full one.
+        slow_head_bytes: 3 << 20,
         page_chunks: 256,
         chunk_bytes: 512 << 10,
         plain_block_bytes: 512 << 10,

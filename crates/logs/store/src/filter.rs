@@ -13,7 +13,7 @@ use crate::error::LineFilterError;
 use crate::fields::projection::FieldFilter;
 pub(crate) use literal::{DigitLiteral, FilterLiteral};
 use matcher::TextMatcher;
-use needed_value::NeededValue;
+pub(crate) use needed_value::NeededValue;
 use plan::FilterFormula;
 pub(crate) use plan::{FilterPlan, FilterVerdict};
 use std::sync::Arc;

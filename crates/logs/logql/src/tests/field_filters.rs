@@ -34,6 +34,9 @@ fn a_value_is_found_wherever_it_comes_from() {
         (br#"{"id":"\u003e77123"}"#, r#"| json | id=">77123""#),
         (b"id=9771234", r#"| regexp `9(?P<id>.....)` | id="77123""#),
         (b"id=9771234", r#"|= "77123""#),
+        (br#"{"path":"\/cart\/77"}"#, r#"| json | path="/cart/77""#),
+        (br#"{"path":"/cart/7\u0037"}"#, r#"| json | path="/cart/77""#),
+        (b"pod=web-177", r#"| regexp `=(?P<pod>......)` | pod="web-17""#),
         (b"ab48213977cdef01 948213977.5", r#"|= "b48213977c" |= "48213977.""#),
         (b"n=2", r#"| logfmt | user="margaret" or n > 1"#),
         (b"x", r#"| logfmt | user="margaret" or app="checkout""#),
@@ -53,8 +56,9 @@ fn a_value_is_found_wherever_it_comes_from() {
 
 #[test]
 fn a_block_without_the_value_is_not_read() {
-    let cluster =
-        store_of(br#"{"user":"margaret","from":"10.0.4.17","id":77123,"order":482139770}"#);
+    let cluster = store_of(
+        br#"{"user":"margaret","from":"10.0.4.17","id":77123,"order":482139770,"pod":"web-17"}"#,
+    );
     for (stages, lines) in [
         (r#"| json | user="margaret""#, 1),
         (r#"| json | user="nicholas""#, 0),
@@ -63,6 +67,8 @@ fn a_block_without_the_value_is_not_read() {
         (r#"|= ip("10.0.5.17")"#, 0),
         (r#"| json | id="77123""#, 1),
         (r#"| json | id="77124""#, 0),
+        (r#"| json | pod="web-17""#, 1),
+        (r#"| json | pod="web-1""#, 0),
         (r#"|= "82139770""#, 1),
         (r#"|= "82139771""#, 0),
     ] {

@@ -1,5 +1,5 @@
 //! The Bloom filters that rule out a block for a search: one of [`words`](super::words), one of long
-//! [`needles`](super::needles), such as ids, and two of [`numbers`](super::numbers).
+//! [`needles`](super::needles), such as ids, two of [`numbers`](super::numbers), and one of [`numbered_names`].
 //!
 //! ```text
 //! 1 if the block has a letter that case folding maps to ASCII, else 0 | bits        or nothing: any text may be there
@@ -11,6 +11,7 @@
 
 use super::entries::RawEntries;
 use super::needles;
+use super::numbered_names;
 use super::numbers::NumberKeys;
 use super::search_keys::FilterKind;
 use super::words::WordKeys;
@@ -57,26 +58,50 @@ impl BlockFilters {
             }
             [vec![words.has_folded_letter.into()], bloom::build(keys, bytes)].concat()
         };
-        let [whole, grams] = number_filters(entries, &unescaped, size);
-        Self([build(words.keys, WORDS_SHARE_DIVISOR), build(ids, IDS_SHARE_DIVISOR), whole, grams])
+        let texts = [entries.texts.bytes(), &unescaped, &metadata_lines(entries)];
+        let [whole, grams] = number_filters(&texts, size);
+        let names = numbered_name_filter(&texts, size);
+        Self([
+            build(words.keys, WORDS_SHARE_DIVISOR),
+            build(ids, IDS_SHARE_DIVISOR),
+            whole,
+            grams,
+            names,
+        ])
     }
 }
 
-/// Returns the filter of whole numbers and that of digits, which have one limit for both.
-fn number_filters(entries: &RawEntries, unescaped: &[u8], size: EncodedSize) -> [Vec<u8>; 2] {
-    let mut keys = NumberKeys::default();
-    keys.add_text(entries.texts.bytes());
-    keys.add_text(unescaped);
-
-    // In encoded metadata, the lengths around a value may look like digits.
-    let mut values = Vec::new();
+/// Returns each name and value of metadata as a line. In encoded metadata, the lengths around a value may look like digits.
+fn metadata_lines(entries: &RawEntries) -> Vec<u8> {
+    let mut lines = Vec::new();
     for mut metadata in entries.each_metadata().map(|metadata| metadata.0) {
         while let Some(text) = varint::take_bytes(&mut metadata) {
-            values.extend_from_slice(text);
-            values.push(b'\n');
+            lines.extend_from_slice(text);
+            lines.push(b'\n');
         }
     }
-    keys.add_text(&values);
+    lines
+}
+
+fn numbered_name_filter(texts: &[&[u8]], size: EncodedSize) -> Vec<u8> {
+    let mut keys = HashSet::default();
+    texts.iter().for_each(|text| numbered_names::add_keys(text, &mut keys));
+    let bits_max = 8 * BYTES_MIN.max(size.block_bytes / NAMES_SHARE_DIVISOR);
+    number_filter((bits_max / keys.len().max(1)).min(NAME_BITS_PER_KEY), keys)
+}
+
+fn number_filter(bits_per_key: usize, keys: HashSet<u64>) -> Vec<u8> {
+    if bits_per_key < NUMBER_BITS_PER_KEY_MIN {
+        return Vec::new();
+    }
+    let bytes = keys.len() * bits_per_key / 8 + 2;
+    [vec![0], bloom::build(keys, bytes)].concat()
+}
+
+/// Returns the filter of whole numbers and that of digits, which have one limit for both.
+fn number_filters(texts: &[&[u8]], size: EncodedSize) -> [Vec<u8>; 2] {
+    let mut keys = NumberKeys::default();
+    texts.iter().for_each(|text| keys.add_text(text));
 
     let share = size.block_bytes.saturating_sub(size.layout_bytes) / NUMBERS_SHARE_DIVISOR;
     let bits_max = 8 * BYTES_MIN.max(share.saturating_sub(size.layout_bytes));
@@ -88,11 +113,7 @@ fn number_filters(entries: &RawEntries, unescaped: &[u8], size: EncodedSize) -> 
     }
     let bits_per_key = (bits_max / key_count.max(1)).min(BITS_PER_KEY);
     [whole, grams].map(|keys| {
-        if keys.len() > key_count || bits_per_key < NUMBER_BITS_PER_KEY_MIN {
-            return Vec::new();
-        }
-        let bytes = keys.len() * bits_per_key / 8 + 2;
-        [vec![0], bloom::build(keys, bytes)].concat()
+        if keys.len() > key_count { Vec::new() } else { number_filter(bits_per_key, keys) }
     })
 }
 
@@ -128,6 +149,9 @@ const WORDS_SHARE_DIVISOR: usize = 10;
 const IDS_SHARE_DIVISOR: usize = 6;
 /// For the filters of numbers together with the layouts.
 const NUMBERS_SHARE_DIVISOR: usize = 10;
+const NAMES_SHARE_DIVISOR: usize = 25;
+/// A key that is absent then passes one time in 16.
+const NAME_BITS_PER_KEY: usize = 6;
 /// Most numbers have one key, which then passes one time in 4.
 const NUMBER_BITS_PER_KEY_MIN: usize = 3;
 /// A filter of words or ids may always take this part of the lines' size, or [`BYTES_MIN`].

@@ -72,6 +72,7 @@ fn every_third_line(
     let projection = &FieldProjection::new(parsers, fields.into(), None, LineMeasure::Length)
         .expect("the names are few and short");
     let query = ClassQuery {
+        needed_values: &[],
         projection,
         chunks: &[0, 1],
         time_ns: Some(0..i64::MAX),

@@ -22,6 +22,7 @@ mod fuzz;
 mod integers;
 mod limits;
 pub(crate) mod needles;
+mod numbered_names;
 mod numbers;
 mod packing;
 mod plain;

@@ -23,7 +23,7 @@ impl NumberKeys {
         // Most runs are short. Bit masks pass over them without a branch, which could not be predicted.
         let mut position = 0;
         while let Some(rest) = text.get(position..) {
-            let digits = digit_mask(rest);
+            let digits = byte_mask(rest, |byte| byte.is_ascii_digit());
             let starts = (1..RUN_DIGITS_MIN).fold(digits, |starts, shift| starts & digits >> shift);
             if starts == 0 {
                 position += WINDOW_BYTES - (RUN_DIGITS_MIN - 1);
@@ -51,16 +51,16 @@ impl NumberKeys {
     }
 }
 
-/// Returns a bit for each of the first [`WINDOW_BYTES`] that is a digit.
+/// Returns a bit for each of the first [`WINDOW_BYTES`] that passes a test. The text is padded with zeros.
 #[inline]
-fn digit_mask(text: &[u8]) -> u64 {
+pub(super) fn byte_mask(text: &[u8], test: impl Fn(u8) -> bool) -> u64 {
     let window: [u8; WINDOW_BYTES] = text
         .first_chunk()
         .copied()
         .unwrap_or_else(|| std::array::from_fn(|index| text.get(index).copied().unwrap_or(0)));
     let mut flags = [0; WINDOW_BYTES];
     for (flag, byte) in flags.iter_mut().zip(window) {
-        *flag = u8::from(byte.is_ascii_digit());
+        *flag = u8::from(test(byte));
     }
     // The product has the lowest bits of the 8 bytes in its highest byte.
     flags.as_chunks().0.iter().rfold(0, |mask, bytes| {
@@ -68,7 +68,7 @@ fn digit_mask(text: &[u8]) -> u64 {
     })
 }
 
-const WINDOW_BYTES: usize = 64;
+pub(super) const WINDOW_BYTES: usize = 64;
 const RUN_DIGITS_MIN: usize = 5;
 const GRAM_DIGITS: usize = 8;
 

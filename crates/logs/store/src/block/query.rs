@@ -5,7 +5,7 @@ use std::ops::Range;
 use strobe_wire::logs::LogEntry;
 
 use crate::fields::projection::FieldProjection;
-use crate::filter::LineFilter;
+use crate::filter::{LineFilter, NeededValue};
 
 /// What a scan delivers of each entry.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -39,6 +39,8 @@ pub(crate) struct ClassQuery<'a> {
     pub time_ns: Option<Range<i64>>,
     /// Whether one of the streams has the measured label.
     pub is_measure_hidden: bool,
+    /// An entry that lacks one of these in its line and its metadata may be left out.
+    pub needed_values: &'a [&'a NeededValue],
 }
 
 /// An entry and its place in a block.

@@ -1,9 +1,11 @@
 //! What a search looks up in the [`filters`](super::filters) of a block.
 
 use super::needles;
+use super::numbered_names;
 use super::numbers::NumberKeys;
 use super::words::{FOLDED_TO_ASCII, WordKeys};
 use crate::bloom;
+use foldhash::HashSet;
 
 /// The numbers are part of the format.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -12,6 +14,7 @@ pub(crate) enum FilterKind {
     Ids = 1,
     WholeNumbers = 2,
     DigitGrams = 3,
+    NumberedNames = 4,
 }
 
 /// What a block's filters have if any of its lines has a certain substring.
@@ -21,13 +24,14 @@ pub(crate) struct SearchKeys {
     ids: Vec<u64>,
     whole_numbers: Vec<u64>,
     digit_grams: Vec<u64>,
+    numbered_names: Vec<u64>,
     /// The substring may also be spelled with one of [`FOLDED_TO_ASCII`], and then has other keys.
     pub(crate) allows_folded_letter: bool,
 }
 
 impl FilterKind {
-    pub(crate) const ALL: [Self; 4] =
-        [Self::Words, Self::Ids, Self::WholeNumbers, Self::DigitGrams];
+    pub(crate) const ALL: [Self; 5] =
+        [Self::Words, Self::Ids, Self::WholeNumbers, Self::DigitGrams, Self::NumberedNames];
 }
 
 impl SearchKeys {
@@ -42,6 +46,7 @@ impl SearchKeys {
         numbers.add_text(needle);
         Self {
             whole_numbers: Vec::new(),
+            numbered_names: Vec::new(),
             digit_grams: Vec::from_iter(numbers.grams),
             words: Vec::from_iter(words.keys),
             ids: Vec::from_iter(needles::keys_of(&[needle])),
@@ -53,10 +58,16 @@ impl SearchKeys {
     pub(crate) fn of_whole_value(value: &[u8]) -> Self {
         // Any other character may be written as an escape, whose last byte would then touch the digits.
         let mut numbers = NumberKeys::default();
+        let mut names = HashSet::default();
         if value.iter().all(|byte| byte.is_ascii_alphanumeric() || b"-_./: ".contains(byte)) {
             numbers.add_text(value);
+            numbered_names::add_keys(value, &mut names);
         }
-        Self { whole_numbers: Vec::from_iter(numbers.whole), ..Self::default() }
+        Self {
+            whole_numbers: Vec::from_iter(numbers.whole),
+            numbered_names: Vec::from_iter(names),
+            ..Self::default()
+        }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -69,6 +80,7 @@ impl SearchKeys {
             FilterKind::Ids => &self.ids,
             FilterKind::WholeNumbers => &self.whole_numbers,
             FilterKind::DigitGrams => &self.digit_grams,
+            FilterKind::NumberedNames => &self.numbered_names,
         }
     }
 

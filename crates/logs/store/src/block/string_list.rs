@@ -68,6 +68,11 @@ impl StringList {
         self.starts.get(index).copied().unwrap_or(self.bytes.len())
     }
 
+    /// Returns the index of the string that has this place of [`Self::bytes`].
+    pub(super) fn index_at(&self, place: usize) -> usize {
+        self.starts.partition_point(|&start| start <= place) - 1
+    }
+
     #[inline]
     pub(super) fn push(&mut self, string: &[u8]) {
         self.push_with(|bytes| bytes.extend_from_slice(string));

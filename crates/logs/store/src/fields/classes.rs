@@ -53,7 +53,7 @@ pub(crate) struct ReducedLine {
 }
 
 impl LineClasses {
-    /// The class of a row that is outside of the time range.
+    /// The class of a row that is outside of the time range, or lacks a needed value.
     pub const UNSELECTED: u32 = u32::MAX;
 
     /// Returns the number of classes.

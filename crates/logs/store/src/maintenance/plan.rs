@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! 16 plain segments, 256 MiB or 1 hour ──merge──▶ compact segment
-//! plain segments whose fields are queried often ──merge──▶ compact segment
+//! plain segments of 1.5 MiB, once lines arrive slowly ──merge──▶ compact segment
 //! 8 compact segments under 32 MiB, of one tier ──merge──▶ compact segment
 //! the oldest 8 of over 64 larger ones, of one tier ──join──▶ compact segment
 //! ```
@@ -12,10 +12,9 @@
 
 use super::eviction::EvictedStreams;
 use crate::block::BlockEncoding;
-use crate::config::{HOUR_NS, StoreSizes};
+use crate::config::{HOUR_NS, SECOND_NS, StoreSizes};
 use crate::segment::reader::Segment;
 use std::collections::BTreeMap;
-use std::sync::atomic::Ordering;
 
 /// A piece of work that replaces segments by one.
 #[derive(Debug)]
@@ -74,15 +73,19 @@ impl<'a> JobPlanner<'a> {
         (is_old || is_full).then_some(plan)
     }
 
-    /// Compacts early the plain segments on which queries have spent about as much as their columns would cost.
-    pub(super) fn compact_queried(&self) -> Option<JobPlan> {
-        let is_queried = |segment: &&Segment| {
-            let parsed_bytes = segment.file.parsed_bytes.load(Ordering::Relaxed);
-            is_plain(segment)
-                && parsed_bytes >= PARSED_BYTES_MIN.max(PARSES_MAX * segment.summary.raw_bytes)
-        };
-        let queried = Vec::from_iter(self.segments().filter(is_queried));
-        (!queried.is_empty()).then(|| self.fill(JobKind::Merge, &queried, MERGE_INPUTS_MAX))
+    /// Compacts plain segments at once if lines arrive slowly. `head_bytes` have arrived since the last one was sealed.
+    ///
+    /// Their lines will be encoded again. That is cheap at such a rate, and at a higher one a job is soon full.
+    pub(super) fn compact_early(&self, now_ns: i64, head_bytes: u64) -> Option<JobPlan> {
+        let plain: Vec<_> = self.segments().filter(|segment| is_plain(segment)).collect();
+        let quiet_s = now_ns.abs_diff(plain.last()?.summary.sealed_ns) / SECOND_NS.unsigned_abs();
+        let slow_bytes_per_s = self.sizes.slow_head_bytes / SLOW_HEAD_FILL_S;
+        let is_slow = head_bytes < quiet_s.saturating_mul(slow_bytes_per_s);
+
+        // A head's memory is more than the size of its lines.
+        let raw_bytes: u64 = plain.iter().map(|segment| segment.summary.raw_bytes).sum();
+        let is_worth_a_file = raw_bytes >= self.sizes.slow_head_bytes / 2;
+        (is_slow && is_worth_a_file).then(|| self.fill(JobKind::Merge, &plain, MERGE_INPUTS_MAX))
     }
 
     /// Compacts all plain segments now, together with the small ones.
@@ -171,9 +174,8 @@ fn index_bytes_max(kind: JobKind) -> u64 {
 
 /// A merge holds a decoded block of each.
 const MERGE_INPUTS_MAX: usize = 16;
-const PARSES_MAX: u64 = 3;
-/// Parsing this much takes some 50 ms, and less is not worth a new file.
-const PARSED_BYTES_MIN: u64 = 16 << 20;
+/// Lines arrive slowly if they take longer to fill a slow head. That is under 1 MiB a second.
+const SLOW_HEAD_FILL_S: u64 = 3;
 const TIER_FACTOR: usize = 8;
 /// Tiers then end at 64 and 512 MiB, so that full segments are in the middle of one.
 const LOWEST_TIER_BYTES: u64 = 16 << 10;

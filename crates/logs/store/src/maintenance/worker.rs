@@ -380,7 +380,7 @@ impl LogMaintenance {
             .or_else(|| planner.segments().find(needs_rewrite).map(JobPlan::rewrite))
             .or_else(|| planner.merge_small())
             .or_else(|| planner.join_large())
-            .or_else(|| planner.compact_queried());
+            .or_else(|| planner.compact_early(now_ns, view.head.memory_bytes));
         let Some(plan) = plan else { return Ok(false) };
         self.begin_job(view, plan).map(|()| true)
     }

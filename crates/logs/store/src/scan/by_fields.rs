@@ -5,13 +5,13 @@
 use super::decoded::DecodedUnit;
 use super::request::ClassRequest;
 use super::selector::SelectedChunk;
-use super::unit::{EntryQuery, LoadedUnit, ScanUnit, UnitData, admitting};
+use super::unit::{EntryQuery, LoadedUnit, ScanUnit, admitting};
 use crate::block::{BlockError, ClassQuery, CompactBlock, EntryContent};
 use crate::fields::classes::{ClassedChunk, LineClasses, ReducedLine};
 use crate::fields::decoded::LineClassifier;
 use crate::fields::projection::{FieldFilter, FieldProjection, LineMeasure};
+use crate::filter::{LineFilter, NeededValue};
 use std::ops::Range;
-use std::sync::atomic::Ordering;
 use strobe_wire::logs::PlacedEntry;
 
 impl ScanUnit {
@@ -64,6 +64,14 @@ impl ScanUnit {
                 .any(|chunk| projection.is_measure_hidden_by(&chunk.info.origin.stream))
     }
 
+    /// Returns the needed values that none of the streams can supply.
+    fn values_needed_of_lines<'a>(&self, filter: &'a LineFilter) -> Vec<&'a NeededValue> {
+        let is_in_no_stream = |value: &&NeededValue| {
+            !self.chunks.iter().any(|chunk| value.may_be_label_of(&chunk.info.origin.stream))
+        };
+        filter.needed_values.iter().filter(is_in_no_stream).collect()
+    }
+
     /// Lists the chunks of rows that were classified one by one, given how many each has.
     fn list_chunks(&self, mut lines: LineClasses, row_counts: &[usize]) -> LineClasses {
         let mut end = 0;
@@ -87,7 +95,7 @@ impl<'a> LoadedUnit<'a> {
         if let Some(block) = self.columns_for(query) {
             let time_ns = Some(query.window.time_ns.clone())
                 .filter(|time_ns| unit.needs_times(request, time_ns));
-            return self.classify_columns(block, projection, time_ns);
+            return self.classify_columns(block, query.filter, projection, time_ns);
         }
 
         let needs_text = projection.parses_text() || projection.measure == LineMeasure::Length;
@@ -113,8 +121,10 @@ impl<'a> LoadedUnit<'a> {
                 !unit.chunks.iter().all(|chunk| chunk.info.times.is_within(time_ns))
             };
             let time_ns = Some(query.window.time_ns.clone()).filter(is_cut);
-            let rows = filter
-                .select(&self.classify_columns(block, filter.projection(), time_ns)?, is_cancelled);
+            let rows = filter.select(
+                &self.classify_columns(block, query.filter, filter.projection(), time_ns)?,
+                is_cancelled,
+            );
 
             let mut decoded = DecodedUnit::new(&unit.chunks);
             self.decoder.build_rows(
@@ -146,14 +156,6 @@ impl<'a> LoadedUnit<'a> {
         query: EntryQuery<'_>,
         mut visit: impl FnMut(usize, &PlacedEntry<'_>),
     ) -> Result<(), BlockError> {
-        // Under a line filter, columns would not help.
-        if let UnitData::Block(segment, location) = &self.unit.data
-            && query.content == EntryContent::Full
-            && query.filter.is_empty()
-        {
-            segment.file.parsed_bytes.fetch_add(location.raw_bytes, Ordering::Relaxed);
-        }
-
         let chunks = &self.unit.chunks;
         self.visit(query, |slot, placed| {
             let stream = &chunks[slot].info.origin.stream;
@@ -172,6 +174,7 @@ impl<'a> LoadedUnit<'a> {
     fn classify_columns(
         &mut self,
         block: CompactBlock<'_>,
+        filter: &LineFilter,
         projection: &FieldProjection,
         time_ns: Option<Range<i64>>,
     ) -> Result<LineClasses, BlockError> {
@@ -181,6 +184,7 @@ impl<'a> LoadedUnit<'a> {
             chunks: &chunks,
             time_ns,
             is_measure_hidden: self.unit.hides_measure(projection),
+            needed_values: &self.unit.values_needed_of_lines(filter),
         };
         let mut lines = self.decoder.classify(block, &query)?;
 

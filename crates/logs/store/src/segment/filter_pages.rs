@@ -69,9 +69,9 @@ impl FilterReader {
 
     /// Returns `None` if the filters were never made, or cannot be read.
     pub(crate) fn copy(&mut self, block: usize) -> Option<BlockFilters> {
-        let [words, ids, whole, grams] =
+        let [words, ids, whole, grams, names] =
             FilterKind::ALL.map(|kind| self.filter(block, kind).map(<[u8]>::to_vec));
-        Some(BlockFilters([words?, ids?, whole?, grams?]))
+        Some(BlockFilters([words?, ids?, whole?, grams?, names?]))
     }
 
     fn filter(&mut self, block: usize, kind: FilterKind) -> Option<&[u8]> {

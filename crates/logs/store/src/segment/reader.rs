@@ -7,9 +7,10 @@ use crate::block::search_keys::FilterKind;
 use crate::cipher::Cipher;
 use crate::directory::{SEGMENT_EXTENSION, StoreDirectory, remove_if_present};
 use crate::error::{LogStoreError, damaged, io_error};
+use crc_fast::CrcAlgorithm;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use strobe_journal::cold::{SegmentOutline, StoredFile};
 
@@ -31,8 +32,6 @@ pub(crate) struct SegmentFile {
     /// Relaxed, as is the next: they publish no other memory.
     is_damaged: AtomicBool,
     is_index_damaged: AtomicBool,
-    /// How many bytes of its lines queries have searched for fields, one line at a time. Relaxed too.
-    pub(crate) parsed_bytes: AtomicU64,
 }
 
 /// Says which part of a segment stays on the disk when it is evicted: its index and its filters of words. Returns `None`
@@ -98,7 +97,7 @@ impl Segment {
         let buffer = buffer.split_at_mut(bytes).0;
         let file = self.file.open()?;
         file.read_exact_at(buffer, location.offset).map_err(io_error("read", path))?;
-        if crc32c::crc32c(buffer) != location.crc {
+        if crc_fast::checksum(CrcAlgorithm::Crc32Iscsi, buffer) != u64::from(location.crc) {
             let why = format!("checksum mismatch in the block at byte {}", location.offset);
             return Err(damaged(path, why));
         }
@@ -115,7 +114,6 @@ impl Segment {
 impl SegmentFile {
     pub(crate) fn new(dir: &StoreDirectory, number: u64) -> Self {
         Self {
-            parsed_bytes: AtomicU64::new(0),
             path: dir.segment_file(number, SEGMENT_EXTENSION),
             number,
             cipher: dir.cipher.clone(),

@@ -271,6 +271,7 @@ const DAY_MS: i64 = 86_400_000;
 const LINE_BYTES: usize = 200;
 const SIZES: StoreSizes = StoreSizes {
     head_bytes: 128 << 10,
+    slow_head_bytes: 96 << 10,
     page_chunks: 16,
     chunk_bytes: 8 << 10,
     plain_block_bytes: 16 << 10,

@@ -11,6 +11,7 @@ mod many_streams;
 mod model;
 mod needles;
 mod reading;
+mod recent;
 mod retention;
 mod support;
 mod transfer;

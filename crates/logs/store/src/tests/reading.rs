@@ -1,7 +1,6 @@
 //! Scans, listings, tails and exports.
 
 use super::support::*;
-use crate::block::BlockEncoding;
 use crate::chunk::ALL_TIME;
 use crate::config::StoreSizes;
 use crate::*;
@@ -200,40 +199,4 @@ fn an_export_can_be_ingested_twice() {
         from.store.snapshot().export(&mut ingest).unwrap();
         assert_eq!(to.texts(), from.texts());
     }
-}
-
-#[test]
-fn a_plain_segment_is_compacted_early_only_if_its_fields_are_queried_often() {
-    let dir = TestDir::in_memory("log-queried");
-    let mut test = TestStore::try_open(&dir, unlimited(), START_NS, StoreSizes::DEFAULT).unwrap();
-    for start in (0..20_000).step_by(1000) {
-        test.add(&run(&"a".repeat(100), start..start + 1000));
-    }
-    test.seal();
-
-    let parsers = LineParsers { has_logfmt: true, ..LineParsers::default() };
-    let field = ProjectedField {
-        name: "line".to_owned(),
-        tests: None,
-        thresholds: None,
-        is_measured: false,
-    };
-    let projection = &FieldProjection::new(parsers, vec![field], None, LineMeasure::None).unwrap();
-    let classes = ClassRequest { projection, is_uniform: None, are_times_alike: &|_| true };
-    for (field_queries, encoding) in [(2, BlockEncoding::Plain), (8, BlockEncoding::Compact)] {
-        for _ in 0..10 {
-            assert_eq!(test.texts().len(), 20_000);
-        }
-        for _ in 0..field_queries {
-            test.store
-                .snapshot()
-                .scan_classes(&ScanRequest::all(&LineFilter::default()), classes, &mut |_| {
-                    ControlFlow::Continue(())
-                })
-                .unwrap();
-        }
-        test.pass(0);
-        assert_eq!(test.store.snapshot().view.segments[0].summary.encoding, encoding);
-    }
-    assert_eq!(test.texts().len(), 20_000);
 }

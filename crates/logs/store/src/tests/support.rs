@@ -161,6 +161,7 @@ pub(super) fn is_on_disk(dir: &Path, text: &str) -> bool {
 pub(super) const START_NS: i64 = 1_800_000_000 * SECOND_NS;
 pub(super) const SMALL: StoreSizes = StoreSizes {
     head_bytes: 8 << 10,
+    slow_head_bytes: 6 << 10,
     page_chunks: 3,
     chunk_bytes: 400,
     plain_block_bytes: 700,

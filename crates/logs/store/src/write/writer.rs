@@ -1,7 +1,7 @@
 //! The writer: appends runs, commits them, and freezes the head for the maintenance to seal.
 
 use super::intake::{AppendedRun, Intake, PendingCommit};
-use crate::config::MINUTE_NS;
+use crate::config::{MINUTE_NS, SECOND_NS};
 use crate::error::LogStoreError;
 use crate::head::{Head, HeadChunk};
 use crate::manifest::WalCheckpoint;
@@ -289,8 +289,10 @@ impl LogWriter {
 
         // The WAL counts towards the size limit, and must leave most of it to the segments.
         let bytes_max = self.shared.sizes.head_bytes.min(view.config.unsealed_bytes_max());
+        let age_ns = self.intake.now_ns.abs_diff(first.arrival_ns);
         view.head.memory_bytes >= bytes_max
-            || self.intake.now_ns.abs_diff(first.arrival_ns) >= HEAD_AGE_NS_MAX
+            || view.head.memory_bytes >= self.shared.sizes.slow_head_bytes && age_ns >= SLOW_HEAD_NS
+            || age_ns >= HEAD_AGE_NS_MAX
             || first.epoch < view.deletions.last_number
     }
 }
@@ -300,6 +302,8 @@ fn unsealed_bytes(view: &StoreView) -> u64 {
 }
 
 const HEAD_AGE_NS_MAX: u64 = 5 * MINUTE_NS.unsigned_abs();
+/// A head that is not full at this age fills slowly.
+const SLOW_HEAD_NS: u64 = 2 * SECOND_NS.unsigned_abs();
 const BACKLOG_HEADS: u64 = 3;
 const UNSEALED_BYTES_MAX: u64 = 128 << 20;
 /// Each holds a copy of the coverage.

@@ -117,14 +117,14 @@ impl BlockClassifier {
             && block.read_layouts(sections, buffers)?
         {
             let is_used = block.used_in(RowStructure::Layouts, query.chunks)?;
-            self.shapes.reduce(&block.layouts.table, &block.layouts.strings, &is_used, query)?;
+            self.shapes.reduce(&block.layouts, RowStructure::Layouts, &is_used, query)?;
             if !self.shapes.needs_omitted_text {
                 return Some(RowStructure::Layouts);
             }
         }
         block.read_templates(sections, buffers)?;
         let is_used = block.used_in(RowStructure::Templates, query.chunks)?;
-        self.shapes.reduce(&block.templates.table, &block.templates.strings, &is_used, query)?;
+        self.shapes.reduce(&block.templates, RowStructure::Templates, &is_used, query)?;
         Some(RowStructure::Templates)
     }
 
@@ -253,6 +253,9 @@ impl RowClassifier<'_> {
         let [text, metadata] = self.templates_of(row)?;
         let mut node = *of_template.get(text)?;
         let metadata_node = *of_template.get(metadata)?;
+        if shapes.get(node).is_some_and(|shape| shape.is_excluded) && metadata_node < shapes.len() {
+            return Some(LineClasses::UNSELECTED);
+        }
         self.reader.time_ns = self.entries.time_ns(row).unwrap_or(0);
         self.reader.measure = f64::NAN;
 

@@ -18,7 +18,7 @@
 //! sections. Reading: [`search`] decides a filter for each template, and [`scan`] builds only the lines that it must.
 //!
 //! A query about fields reduces the [`layouts`] or else the templates to [`shapes`], and [`classify`] reads only their columns.
-//! The few lines that it needs whole are [`picked_rows`].
+//! The few lines that it needs whole are [`picked_rows`]. Templates that lack a needed value are [`excluded`].
 //!
 //! The reader relies on how lines are split: never between two bytes that are not ASCII, and each variable word of a line
 //! has a digit, and otherwise only letters and `-._`.
@@ -27,6 +27,7 @@ mod classify;
 mod columns;
 mod dictionary;
 mod encoder;
+mod excluded;
 mod interner;
 mod layouts;
 mod miner;

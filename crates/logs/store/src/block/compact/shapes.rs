@@ -2,10 +2,12 @@
 
 #![deny(clippy::indexing_slicing)]
 
+use super::excluded::NeededStrings;
 use super::interner::StringInterner;
 use super::layouts::OMITTED;
+use super::outline::{RowStructure, RowTemplates};
 use super::sample::{SamplePart, TemplateSample, VariablePlace};
-use super::templates::{METADATA_ROLE, TemplatePart, TemplateTable};
+use super::templates::{METADATA_ROLE, TemplatePart};
 use super::values::VariableKind;
 use crate::block::limits::BLOCK_RAW_BYTES_MAX;
 use crate::block::query::ClassQuery;
@@ -20,7 +22,7 @@ pub(super) struct TemplateShapes {
     pub shapes: Vec<TemplateShape>,
     /// For each template the index of its shape, or [`NO_SHAPE`].
     pub of_template: Vec<usize>,
-    /// Whether the projection reads something that is missing if the templates were [layouts](super::layouts).
+    /// Whether the projection reads something that the [layouts](super::layouts) lack.
     pub needs_omitted_text: bool,
     /// The key of each shape.
     keys: StringInterner,
@@ -36,6 +38,8 @@ pub(super) struct TemplateShape {
     pub parts: Vec<ShapePart>,
     /// What tells the classes of its lines apart.
     pub distinctions: Vec<ClassDistinction>,
+    /// Whether the query drops all its lines.
+    pub is_excluded: bool,
 }
 
 #[derive(Debug)]
@@ -60,14 +64,15 @@ pub(super) enum ClassDistinction {
 }
 
 impl TemplateShapes {
-    /// Finds the shapes of the templates that are marked in `is_used`.
+    /// Finds the shapes of the templates that are marked in `is_used`. It stops at a layout that lacks what the query reads.
     pub(super) fn reduce(
         &mut self,
-        table: &TemplateTable,
-        strings: &StringList,
+        rows: &RowTemplates,
+        structure: RowStructure,
         is_used: &[bool],
         query: &ClassQuery<'_>,
     ) -> Option<()> {
+        let RowTemplates { table, strings, .. } = rows;
         self.shapes.clear();
         self.keys.clear();
         self.needs_omitted_text = false;
@@ -97,7 +102,19 @@ impl TemplateShapes {
                 |name| matches!(name, ShapePart::Text(name) if projection.is_measured_label(name)),
             );
 
+        // A layout may have omitted a needed value, and metadata may supply it.
+        let reads_metadata = self.shapes.iter().any(|shape| !shape.parts.is_empty());
+        let may_exclude = structure == RowStructure::Templates && !reads_metadata;
+        let needed =
+            NeededStrings::new(if may_exclude { query.needed_values } else { &[] }, strings);
+        let excluded_shape = self.keys.intern(&[]);
+        self.shapes.push(TemplateShape { is_excluded: true, ..TemplateShape::default() });
+
         for (number, template) in used().filter(|(_, template)| template.role != METADATA_ROLE) {
+            if needed.excludes(table, template) {
+                *self.of_template.get_mut(number)? = excluded_shape;
+                continue;
+            }
             if projection.parses_text() {
                 self.sample.fill(table.parts(template), &table.column_kinds, strings)?;
             }
@@ -107,8 +124,10 @@ impl TemplateShapes {
                 is_measure_hidden,
             };
             let is_reduced = reduce(projection, &input, &mut self.pieces);
-            self.needs_omitted_text =
-                self.needs_omitted_text || self.reads_omitted_text(projection);
+            if structure == RowStructure::Layouts && self.reads_omitted_text(projection) {
+                self.needs_omitted_text = true;
+                break;
+            }
             if is_reduced {
                 let shape = self.shape_of_pieces(template.role, &table.column_kinds, projection);
                 *self.of_template.get_mut(number)? = shape.unwrap_or(NO_SHAPE);
