@@ -17,7 +17,6 @@ use crate::http::route_entry::RouteEntry;
 use crate::http::route_entry::RouteMethods::{Get, Post};
 use crate::http::route_entry::RouteScope::{Refused, Unaffected};
 use crate::logs::{self, LogServices};
-use crate::metrics::live_feed::LiveFeed;
 use crate::metrics::routes::store_handler::StoreHandler;
 use crate::metrics::routes::table::store_routes;
 use crate::metrics::writer::WriterInput;
@@ -137,12 +136,11 @@ impl Services {
     pub(crate) fn start(
         &self,
         parts: &BrokerParts,
-        live_feed: &LiveFeed,
         check_messages: Receiver<CheckMessage>,
     ) -> Result<(), BrokerError> {
         access::start(parts, &self.access)?;
         storage::start(&parts.threads, &self.storage)?;
-        metrics::start(parts, live_feed)?;
+        metrics::start(parts, &self.metrics)?;
         logs::run::series::start(parts, self.logs.series.clone(), self.metrics.writes.clone())?;
         let LogServices { redis, ingest, series, .. } = &self.logs;
         logs::redis::run::start(parts, redis, ingest, series, &self.storage.redis)?;

@@ -5,7 +5,7 @@
 //! and `FeatureGate` still stops the commands that such a broker could not apply.
 
 use strobe_cluster::AgreedState;
-use strobe_cluster::kinds::{documents, host_notes, job_runs};
+use strobe_cluster::kinds::{documents, host_notes, job_runs, mixed_series};
 
 /// What the id of a disk tells of its broker.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -32,6 +32,7 @@ pub(crate) fn obstacle_to_joining(state: &AgreedState, disk: u64) -> Option<Stri
         (documents::ALERT_FORMS, JoiningVersion::V012),
         (documents::RULE_EPISODES, JoiningVersion::Current),
         (host_notes::FEATURE, JoiningVersion::Current),
+        (mixed_series::FEATURE, JoiningVersion::Current),
     ];
     let (feature, _) = first_versions
         .into_iter()

@@ -9,6 +9,7 @@ pub(crate) mod keys;
 pub(crate) mod line_counts;
 pub mod live_feed;
 pub(crate) mod log_series_scope;
+mod mixed_series;
 pub(crate) mod otlp_senders;
 pub(crate) mod point_claims;
 pub(crate) mod query_service;

@@ -3,27 +3,44 @@
 //! One broker checks all points of a `job` and `instance`, wherever they arrive. If it does not answer, the receiver
 //! checks them itself. A request has a series and an entry for each point, and its response the entries that have
 //! collided, all as 8 bytes each.
+//!
+//! Start times are checked in the same way, to find series that several processes write. A request has a series, a start
+//! and a time for each point. The response has the index of each point that shows two processes, and the later start.
 
 use super::series_owners::SeriesOwners;
 use crate::peers::PeerClient;
 use crate::system::clock::{elapsed_ms, monotonic};
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
-use strobe_formats::otlp_metrics::{LastPoints, PointClaim};
+use strobe_cluster::kinds::mixed_series::MixedPeriod;
+use strobe_formats::otlp_metrics::{LastPoints, LastStarts, PointClaim, PointStart};
+use strobe_promql::LabelScope;
 use strobe_wire::ids::HostId;
 use strobe_wire::limits::MESSAGE_BYTES_MAX;
 use strobe_wire::message::ApiResponse;
+use xxhash_rust::xxh3::xxh3_64;
 
 /// The last points that this broker has checked, and the way to those of the others.
 #[derive(Debug)]
 pub(super) struct PointClaims {
     peers: PeerClient,
     last_points: LazyLock<LastPoints>,
+    last_starts: LazyLock<LastStarts>,
+}
+
+/// A point, and the `job` and `instance` that it belongs to.
+struct SourcedStart<'a> {
+    source: &'a [String; 2],
+    point: PointStart,
 }
 
 impl PointClaims {
     pub(super) fn new(peers: PeerClient) -> Self {
-        Self { peers, last_points: LazyLock::new(|| LastPoints::new(SERIES_MAX)) }
+        Self {
+            peers,
+            last_points: LazyLock::new(|| LastPoints::new(SERIES_MAX)),
+            last_starts: LazyLock::new(|| LastStarts::new(STARTS_MAX)),
+        }
     }
 
     /// Returns the entries of the claims that collide, in ascending order.
@@ -72,9 +89,82 @@ impl PointClaims {
         }))
     }
 
+    /// Returns the periods in which `starts` show several processes at once, one for each `job` and `instance`.
+    pub(super) fn find_mixed(
+        &self,
+        starts: &BTreeMap<[String; 2], Vec<PointStart>>,
+        owners: &SeriesOwners,
+        scope: &LabelScope,
+    ) -> Vec<MixedPeriod> {
+        let map = owners.shared_map();
+        let mut parts: BTreeMap<Option<u64>, Vec<SourcedStart<'_>>> = BTreeMap::new();
+        for (source, points) in starts {
+            let other = map.as_ref().and_then(|map| {
+                let broker = map.owner(HostId(xxh3_64(source[0].as_bytes()).into()))?.broker;
+                (broker != map.me).then_some(broker)
+            });
+            let points = points.iter().take(STARTS_PER_SOURCE_MAX);
+            let part = parts.entry(other).or_default();
+            part.extend(points.map(|&point| SourcedStart { source, point }));
+            part.truncate(FORWARDED_MAX);
+        }
+
+        let body_of = |part: &[SourcedStart<'_>]| {
+            encode(part.iter().flat_map(|SourcedStart { point, .. }| {
+                [point.series, point.start_ns, point.time_ns]
+            }))
+        };
+        let asked_at = monotonic();
+        let bodies = parts.iter().filter_map(|(broker, part)| Some(((*broker)?, body_of(part))));
+        let mut answers = self.peers.ask_each(
+            PEER_STARTS_PATH,
+            bodies,
+            || {},
+            |_| elapsed_ms(asked_at) < WAIT_MS,
+        );
+
+        let mut periods = BTreeMap::new();
+        for (broker, part) in &parts {
+            let answer = match broker.and_then(|broker| answers.remove(&broker).flatten()) {
+                Some(ApiResponse { status: 200, body, .. }) => body,
+                _ => self.answer_starts(&body_of(part)),
+            };
+            let words: Vec<u64> = decode(&answer).collect();
+            for &[index, second_start_ns] in words.as_chunks().0 {
+                let Some(found) = usize::try_from(index).ok().and_then(|index| part.get(index))
+                else {
+                    continue;
+                };
+                periods.entry(found.source).or_insert_with(|| found.period(second_start_ns, scope));
+            }
+        }
+        periods.into_values().collect()
+    }
+
+    /// Checks the start times in a request, and returns the body of the response.
+    pub(super) fn answer_starts(&self, request: &[u8]) -> Vec<u8> {
+        let words: Vec<u64> = decode(request).collect();
+        let found =
+            (0..).zip(words.as_chunks().0).filter_map(|(index, &[series, start_ns, time_ns])| {
+                Some([index, self.last_starts.note(PointStart { series, start_ns, time_ns })?])
+            });
+        encode(found.flatten())
+    }
+
     /// Returns the claim's entry if it collides.
     fn check_here(&self, claim: PointClaim) -> Option<u64> {
         (!self.last_points.claim(claim)).then_some(claim.entry)
+    }
+}
+
+impl SourcedStart<'_> {
+    fn period(&self, second_start_ns: u64, scope: &LabelScope) -> MixedPeriod {
+        let [job, instance] = self.source.clone();
+        let [start_ms, to_ms] =
+            [second_start_ns, self.point.time_ns].map(|ns| (ns / 1_000_000).cast_signed());
+        // A process may have run for long before it wrote to this series, or to Strobe at all.
+        let from_ms = start_ms.clamp(to_ms - EXPORT_INTERVAL_MS_MAX, to_ms);
+        MixedPeriod { scope: scope.as_str().to_owned(), job, instance, from_ms, to_ms }
     }
 }
 
@@ -87,7 +177,13 @@ fn decode(bytes: &[u8]) -> impl Iterator<Item = u64> {
 }
 
 pub(crate) const PEER_POINTS_PATH: &str = "/peer/v1/points";
+pub(crate) const PEER_STARTS_PATH: &str = "/peer/v1/starts";
 const SERIES_MAX: usize = 1 << 18;
+const STARTS_MAX: usize = 1 << 16;
+/// One shared series shows that a job is mixed, so a large export is checked only in part.
+const STARTS_PER_SOURCE_MAX: usize = 4096;
+/// Longer than the usual intervals between exports.
+const EXPORT_INTERVAL_MS_MAX: i64 = 20 * 60_000;
 /// As many as fill half a message.
 const FORWARDED_MAX: usize = MESSAGE_BYTES_MAX / 2 / (2 * size_of::<u64>());
 const WAIT_MS: u64 = 2_000;

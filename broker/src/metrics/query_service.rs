@@ -1,6 +1,7 @@
 //! Runs queries under the limits that are in force.
 
 use super::log_series_scope;
+use super::mixed_series::MixedSeries;
 use crate::http::call::ServiceCall;
 use crate::peers::PeerClient;
 use crate::settings::live::LiveSettings;
@@ -26,6 +27,7 @@ pub(crate) struct QueryService {
     pub(super) abandoned: AtomicU64,
     /// The step of a subquery that names none, or 0 for the engine's default. Relaxed: it guards no other data.
     pub(super) subquery_step_ms: Arc<AtomicI64>,
+    pub(super) mixed_series: Arc<MixedSeries>,
 }
 
 /// What one query is evaluated with.
@@ -39,6 +41,8 @@ pub(crate) struct QueryContext<'a> {
     /// The default evaluation time.
     pub(crate) now_ms: i64,
     pub(crate) deadline: Deadline<'a>,
+    /// `None` if there is only a store, and no broker.
+    pub(super) mixed_series: Option<&'a MixedSeries>,
 }
 
 impl QueryService {
@@ -51,6 +55,7 @@ impl QueryService {
             memory: Arc::clone(&self.memory),
             abandoned: AtomicU64::new(0),
             subquery_step_ms: Arc::clone(&self.subquery_step_ms),
+            mixed_series: Arc::clone(&self.mixed_series),
         }
     }
 
@@ -92,6 +97,7 @@ impl QueryService {
         let result = query(&QueryContext {
             is_answer_limited: self.settings.is_answer_limited(),
             engine: context.engine.with_subquery_step(step_ms),
+            mixed_series: Some(&self.mixed_series),
             ..context
         });
 
@@ -154,7 +160,14 @@ impl<'a> QueryContext<'a> {
         now_ms: i64,
         deadline: Deadline<'a>,
     ) -> Self {
-        Self { engine: engine.for_query(), limits, is_answer_limited: true, now_ms, deadline }
+        Self {
+            engine: engine.for_query(),
+            limits,
+            is_answer_limited: true,
+            now_ms,
+            deadline,
+            mixed_series: None,
+        }
     }
 
     /// Returns what a person has to know of the data that the query has read.

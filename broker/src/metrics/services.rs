@@ -2,6 +2,7 @@
 
 use super::keys::MetricSettings;
 use super::live_feed::LiveFeed;
+use super::mixed_series::MixedSeries;
 use super::query_service::QueryService;
 use super::write_service::WriteService;
 use crate::metrics::writer::WriterInput;
@@ -50,6 +51,7 @@ impl MetricServices {
             stopping: threads.stop_flag(),
             abandoned: AtomicU64::new(0),
             subquery_step_ms: Arc::default(),
+            mixed_series: Arc::new(MixedSeries::new(parts)),
         });
         let writes = Arc::new(WriteService::new(write_commands, parts, aggregations));
 

@@ -176,7 +176,7 @@ impl RunningBroker {
         // The background loops read the agreed state from their first turn on.
         parts.plane.resume()?;
         copies::start(&parts, &services.copies, runs)?;
-        services.start(&parts, &live_feed, check_messages)?;
+        services.start(&parts, check_messages)?;
         seeded.map_or(Ok(()), |it| it.watch_readiness(&parts, Arc::clone(&services)))?;
 
         // The network loop comes last, so no agent is let in before everything behind it runs.

@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { instant, lines, values } from "./support/client.mjs";
+import { setTimeout } from "node:timers/promises";
+import { instant, lines, query, range, values } from "./support/client.mjs";
 import { minute } from "./support/float-data.mjs";
 import { counter, DELTA, exportMetrics, gauge, point } from "./support/otlp.mjs";
 import { startBroker, startCluster, stopAll } from "./support/servers.mjs";
@@ -64,6 +65,40 @@ test("a restarted process keeps its series, and deltas still add up", async () =
   }
   assert.deepEqual(await seriesOf("restarted", 4), ["orders_total{} 3"]);
   assert.deepEqual(await seriesOf("deltas", 4), ["orders_total{} 15"]);
+});
+
+test("processes that say nothing about themselves make the answers about their series warn", async () => {
+  const sendUnnamed = (broker, job, from, at) => {
+    const counted = point(minute(at), { startTimeUnixNano: `${minute(0) + from}000000`, asDouble: from });
+    return exportMetrics(broker, { "service.name": job }, [counter("visits", [counted])]);
+  };
+  for (const at of [21, 22, 23]) {
+    await sendUnnamed(cluster[0], "twins", 1, at);
+    await sendUnnamed(cluster[1], "twins", 2, at + 0.5);
+    await sendUnnamed(cluster[at % 2], "reborn", at * 60_000 - 1000, at);
+  }
+
+  const warns = async (broker, expression, when) => {
+    const { warnings = [] } = await query(broker, expression, when);
+    assert.doesNotMatch(warnings.join(), /reborn/);
+    return warnings.some((text) => /processes of job "twins"/.test(text));
+  };
+  for (const broker of cluster) {
+    for (let tries = 0; !(await warns(broker, "sum(visits_total)", instant(minute(24)))); tries++) {
+      assert.ok(tries < 100, "a broker never warns");
+      await setTimeout(200);
+    }
+    for (const [expression, when, wanted] of [
+      ["sum(increase(visits_total[5m]))", range(minute(20), minute(25), 60_000), true],
+      ["visits_total offset 30m", instant(minute(53)), true],
+      ["max_over_time(sum(visits_total)[40m:1m])", instant(minute(53)), true],
+      ["visits_total", instant(minute(53)), false],
+      ['visits_total{job="reborn"}', instant(minute(24)), false],
+      ["orders_total", instant(minute(24)), false],
+    ]) {
+      assert.equal(await warns(broker, expression, when), wanted, expression);
+    }
+  }
 });
 
 test("processes that differ in a promoted attribute keep their labels, and the others are told apart", async () => {

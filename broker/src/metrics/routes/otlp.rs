@@ -103,6 +103,10 @@ fn store(call: &ServiceCall<'_, MetricServices>) -> Result<Option<RejectedPoints
     let checked = whole.unwrap_or_else(|| request.check(policy));
     let mut decoded = checked.map_err(|why| failure_of(&why))?;
     let collided = &writes.point_claims.find_collided(&decoded.claims, &writes.owners);
+    if !decoded.starts.is_empty() {
+        let mixed = writes.point_claims.find_mixed(&decoded.starts, &writes.owners, &origin.scope);
+        queries.mixed_series.record(mixed);
+    }
 
     let responses = RefCell::new(Vec::new());
     let store_piece = |decoded: &mut OtlpMetrics| {
@@ -247,6 +251,14 @@ pub(super) fn check_points(
     call: &ServiceCall<'_, MetricServices>,
 ) -> Result<ApiResponse, ServiceError> {
     Ok(response::bytes(200, call.services.writes.point_claims.answer(&call.request.body)))
+}
+
+/// Checks the start times of the points that another broker has received.
+#[expect(clippy::unnecessary_wraps, reason = "the signature of a handler")]
+pub(super) fn check_starts(
+    call: &ServiceCall<'_, MetricServices>,
+) -> Result<ApiResponse, ServiceError> {
+    Ok(response::bytes(200, call.services.writes.point_claims.answer_starts(&call.request.body)))
 }
 
 const NO_TRACES: &str = "Strobe does not store traces; set OTEL_TRACES_EXPORTER=none, or send them elsewhere with OTEL_EXPORTER_OTLP_TRACES_ENDPOINT";

@@ -7,10 +7,11 @@ use crate::http::packed_answer::{PACKED_PARAM, PointRuns};
 use crate::http::param::RouteParam;
 use crate::http::query_error::ApiError;
 use crate::http::time;
+use crate::metrics::mixed_series::MixedSeries;
 use crate::metrics::routes::store_handler::QueryCall;
 use strobe_promql::{
-    Deadline, QueryEngine, QueryLimits, QueryOutput, RawSeries, prettify, regroup_histograms,
-    regroup_histograms_in_order,
+    Deadline, QueryEngine, QueryLimits, QueryOutput, RawSeries, prettify, query_selections,
+    regroup_histograms, regroup_histograms_in_order,
 };
 use strobe_store::TimeRange;
 use strobe_wire::message::ApiResponse;
@@ -30,6 +31,7 @@ pub(crate) fn instant(call: &QueryCall<'_>) -> Result<ApiResponse, ApiError> {
     let at_ms = time::optional_time(form, "time")?.unwrap_or(query.now_ms);
 
     let output = engine(call)?.instant(form.required("query")?, at_ms, query.limits, deadline)?;
+    warn_of_mixed_series(call, TimeRange { start_ms: at_ms, end_ms: at_ms }, 0)?;
     respond(call, output, limit)
 }
 
@@ -58,6 +60,7 @@ pub(crate) fn range(call: &QueryCall<'_>) -> Result<ApiResponse, ApiError> {
     let is_cached = !counts_samples(form) && !form.has_flag("nocache");
     let engine = engine(call)?.with_result_cache(is_cached);
     let output = engine.range(promql, range, step_ms, query.limits, deadline)?;
+    warn_of_mixed_series(call, range, step_ms)?;
     respond(call, output, limit)
 }
 
@@ -68,6 +71,22 @@ pub(crate) fn format(call: &QueryCall<'_>) -> Result<ApiResponse, ApiError> {
     let mut body = JsonBody::success(usize::MAX);
     body.text(&text);
     call.respond(body)
+}
+
+fn warn_of_mixed_series(
+    call: &QueryCall<'_>,
+    steps: TimeRange,
+    step_ms: i64,
+) -> Result<(), ApiError> {
+    let periods = call.query.mixed_series.map(MixedSeries::periods);
+    let Some(periods) = periods.filter(|periods| !periods.is_empty()) else { return Ok(()) };
+
+    let lookback_ms = lookback_ms(&call.form)?.unwrap_or(LOOKBACK_MS_USUAL);
+    let selections = query_selections(call.form.required("query")?, steps, step_ms, lookback_ms)?;
+    for warning in periods.warnings(&selections, call.query)? {
+        call.query.engine.store().note(warning);
+    }
+    Ok(())
 }
 
 fn respond(
@@ -151,14 +170,18 @@ fn deadline<'a>(call: &QueryCall<'a>) -> Result<Deadline<'a>, ApiError> {
 
 /// Returns the query's engine, which may return histograms and has the request's lookback.
 fn engine(call: &QueryCall<'_>) -> Result<QueryEngine, ApiError> {
-    let text = call.form.optional("lookback_delta");
+    Ok(call.query.engine.returning_histograms().with_lookback(lookback_ms(&call.form)?))
+}
+
+fn lookback_ms(form: &FormParams) -> Result<Option<i64>, ApiError> {
+    let text = form.optional("lookback_delta");
     let asked_ms = text.map(|text| time::parse_duration("lookback_delta", text)).transpose()?;
 
     // As in Prometheus, what is not positive stands for the default.
-    let lookback_ms = asked_ms.filter(|ms| *ms > 0).map(|ms| ms.min(LOOKBACK_MS_MAX));
-    Ok(call.query.engine.returning_histograms().with_lookback(lookback_ms))
+    Ok(asked_ms.filter(|ms| *ms > 0).map(|ms| ms.min(LOOKBACK_MS_MAX)))
 }
 
+const LOOKBACK_MS_USUAL: i64 = 5 * 60_000;
 /// A century. It keeps sums of times far from overflowing.
 const LOOKBACK_MS_MAX: i64 = 36_500 * 86_400_000;
 const LOOKBACK: RouteParam = RouteParam::text(

@@ -11,7 +11,7 @@ use crate::http::route_entry::RouteEntry;
 use crate::http::route_entry::RouteMethods::{Get, GetOrPost, LaxPost, Post};
 use crate::http::route_entry::RouteScope::{Filtered, Refused, Unaffected};
 use crate::metrics::MetricServices;
-use crate::metrics::point_claims::PEER_POINTS_PATH;
+use crate::metrics::point_claims::{PEER_POINTS_PATH, PEER_STARTS_PATH};
 use crate::metrics::{ha_pairs, series_owners};
 use crate::peers;
 
@@ -115,6 +115,9 @@ pub(crate) fn routes() -> Vec<RouteEntry<ServiceHandler<MetricServices>>> {
             .body("application/octet-stream"),
         route(LaxPost, PEER_POINTS_PATH, Peer, Refused, otlp::check_points)
             .summary("Returns which of OpenTelemetry's points collide with earlier ones.")
+            .body("application/octet-stream"),
+        route(LaxPost, PEER_STARTS_PATH, Peer, Refused, otlp::check_starts)
+            .summary("Returns which of OpenTelemetry's points share their series with another process.")
             .body("application/octet-stream"),
         route(LaxPost, peers::PATH, Peer, Refused, peer_samples::page)
             .summary("Returns a page of this broker's samples for a selector.")

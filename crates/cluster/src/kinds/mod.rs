@@ -25,6 +25,8 @@ pub mod hosts;
 #[doc(hidden)]
 pub mod job_runs;
 pub mod members;
+#[doc(hidden)]
+pub mod mixed_series;
 mod numbers;
 #[doc(hidden)]
 pub mod replicas;
@@ -79,6 +81,7 @@ const KINDS: &[AgreedKind] = &[
     grants::ENTRY,
     job_runs::ENTRY,
     host_notes::ENTRY,
+    mixed_series::ENTRY,
 ];
 
 // Two kinds with one number would get each other's commands and overwrite each other's records.

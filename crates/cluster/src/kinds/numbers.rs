@@ -23,3 +23,4 @@ pub(super) const DELETIONS: u8 = 29;
 pub(super) const GRANTS: u8 = 30;
 pub(super) const JOB_RUNS: u8 = 31;
 pub(super) const HOST_NOTES: u8 = 32;
+pub(super) const MIXED_SERIES: u8 = 33;

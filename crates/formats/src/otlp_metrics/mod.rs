@@ -6,6 +6,7 @@ mod collisions;
 mod names;
 mod points;
 mod spans;
+mod start_times;
 #[cfg(test)]
 mod tests;
 mod translation;
@@ -26,6 +27,7 @@ use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, SERIES_LA
 
 pub use collisions::{LastPoints, PointClaim};
 pub use spans::count_spans;
+pub use start_times::{LastStarts, PointStart};
 pub use translation::OtlpTranslation;
 
 /// What a receiver accepts.
@@ -104,6 +106,8 @@ pub struct OtlpMetrics {
     pub deltas: MessageBuilder,
     /// One for each accepted point that the sender may write.
     pub claims: Vec<PointClaim>,
+    /// The points with a start time of senders without `service.instance.id`, by `job` and `instance`. Deltas are left out.
+    pub starts: BTreeMap<[String; 2], Vec<PointStart>>,
     pub accepted: u64,
     /// How many of the accepted points have each number of samples.
     pub point_sizes: BTreeMap<u64, u64>,
@@ -168,6 +172,7 @@ fn decode(request: &OtlpMessage<'_>, policy: OtlpPolicy<'_>) -> Result<OtlpMetri
         cumulative: builder(),
         deltas: builder(),
         claims: Vec::new(),
+        starts: BTreeMap::new(),
         accepted: 0,
         point_sizes: BTreeMap::new(),
         rejected: 0,
@@ -390,6 +395,9 @@ impl ResourceReader<'_> {
 
         let is_delta = head.temporality == DELTA;
         let trace = trace_of(&labels, &values, instrument, at_ms, is_delta);
+        if !is_delta {
+            self.note_start(&labels, &values, trace.series, times_ns);
+        }
         let claim_count = self.out.claims.len();
         self.check_collisions(&labels, &values, trace)
             .map_err(|why| PushError::Malformed(why.to_owned()))?;
@@ -451,16 +459,40 @@ impl ResourceReader<'_> {
             return Err(SAME_TIME);
         }
 
+        if self.may_write(labels, values) {
+            self.out.claims.push(claim);
+        }
+        Ok(())
+    }
+
+    /// Lists a point by whose start time a second process of its series can be noticed.
+    fn note_start(
+        &mut self,
+        labels: &BTreeMap<String, String>,
+        values: &PointValues,
+        series: u64,
+        [start_ns, time_ns]: [u64; 2],
+    ) {
+        let is_unnamed =
+            self.identity.contains_key("job") && !self.identity.contains_key("instance");
+        if is_unnamed && (1..=time_ns).contains(&start_ns) && self.may_write(labels, values) {
+            let source =
+                ["job", "instance"].map(|name| labels.get(name).cloned().unwrap_or_default());
+            self.out.starts.entry(source).or_default().push(PointStart {
+                series,
+                start_ns,
+                time_ns,
+            });
+        }
+    }
+
+    fn may_write(&self, labels: &BTreeMap<String, String>, values: &PointValues) -> bool {
         // A point stands for its first series, which for a histogram is its count.
         let suffix = match values {
             PointValues::Floats(samples) => samples.first().map_or("", |first| first.suffix),
             PointValues::Histogram(_) => "",
         };
-        let name = labels[METRIC_NAME].clone() + suffix;
-        if (self.policy.may_write)(&name, labels) {
-            self.out.claims.push(claim);
-        }
-        Ok(())
+        (self.policy.may_write)(&(labels[METRIC_NAME].clone() + suffix), labels)
     }
 
     /// The store checks these too, but for each series of a point.

@@ -80,6 +80,7 @@ mod pushdown;
 mod read_plan;
 mod reduce;
 mod rollups;
+mod selections;
 mod selector;
 mod shortage;
 
@@ -122,5 +123,6 @@ pub use {
     owners::{SeriesOwner, SeriesOwners},
     parse::prettify,
     patterns::{query_pattern_excess, query_patterns},
+    selections::{QuerySelection, query_selections},
     version::PromQlVersion,
 };

@@ -1,0 +1,172 @@
+//! Warns the queries that read series to which several OpenTelemetry processes have written at the same time.
+//!
+//! Senders that say nothing about themselves cannot be told apart, but their start times show that there are several
+//! ([`super::point_claims`]). The period is then put into the agreed state, so that every broker knows it, also after a
+//! restart. While there is none, a query pays for one look at an empty list.
+
+use super::query_service::QueryContext;
+use crate::cluster::feature_gate::FeatureGate;
+use crate::cluster::run::PlaneHandle;
+use crate::parts::BrokerParts;
+use crate::system::clock::{elapsed_ms, monotonic};
+use crate::system::threads::lock;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+use std::time::Instant;
+use strobe_cluster::kinds::mixed_series::{self, MixedPeriod};
+use strobe_promql::{LabelScope, QueryError, QuerySelection};
+use strobe_store::{LabelMatcher, LabelQuestion, MatchOp, TimeRange};
+
+#[derive(Debug)]
+pub(crate) struct MixedSeries {
+    plane: Arc<PlaneHandle>,
+    gate: Arc<FeatureGate>,
+    known: Mutex<Arc<MixedPeriods>>,
+    /// Held for a whole refresh, so that an older list never replaces a newer one.
+    refreshing: Mutex<()>,
+    /// When a period could last not be stored.
+    failed_at: Mutex<Option<Instant>>,
+}
+
+/// A copy of the periods in the agreed state.
+#[derive(Debug, Default)]
+pub(crate) struct MixedPeriods {
+    mark: u128,
+    periods: Vec<MixedPeriod>,
+}
+
+impl MixedSeries {
+    pub(super) fn new(parts: &BrokerParts) -> Self {
+        Self {
+            plane: Arc::clone(&parts.plane),
+            gate: Arc::clone(&parts.gate),
+            known: Mutex::default(),
+            refreshing: Mutex::default(),
+            failed_at: Mutex::default(),
+        }
+    }
+
+    pub(super) fn periods(&self) -> Arc<MixedPeriods> {
+        Arc::clone(&lock(&self.known))
+    }
+
+    /// Catches up with this broker's copy of the agreed state. If that cannot be read, the last list stays in use.
+    pub(super) fn refresh(&self) {
+        let _refreshing = lock(&self.refreshing);
+        let known_mark = self.periods().mark;
+        let changed = self.plane.read(move |state| {
+            let mark = mixed_series::mark(state);
+            (mark != known_mark).then(|| MixedPeriods { mark, periods: mixed_series::all(state) })
+        });
+        if let Ok(Some(periods)) = changed {
+            *lock(&self.known) = Arc::new(periods);
+        }
+    }
+
+    /// Records what one request has shown, unless that is known. What fails is tried again at a later export.
+    pub(super) fn record(&self, seen: Vec<MixedPeriod>) {
+        let known = self.periods();
+        let is_new = |period: &MixedPeriod| {
+            !known.periods.iter().any(|other| {
+                other.has_source_of(period)
+                    && other.from_ms <= period.to_ms
+                    && period.to_ms <= other.to_ms
+            })
+        };
+        for period in seen.into_iter().filter(is_new).take(PROPOSALS_PER_REQUEST_MAX) {
+            // Without a quorum a proposal takes seconds, which not every sender should wait.
+            if lock(&self.failed_at).is_some_and(|at| elapsed_ms(at) < RETRY_MS) {
+                return;
+            }
+            if !known.periods.iter().any(|other| other.has_source_of(&period)) {
+                log::warn!("{}", warning(&period.job));
+            }
+
+            // The period reaches ahead, so that it is extended only now and then.
+            let command = MixedPeriod { to_ms: period.to_ms + AHEAD_MS, ..period }.command();
+            match self.gate.propose(command) {
+                Ok(strobe_cluster::ProposalOutcome::Applied(_)) => self.refresh(),
+                _ => *lock(&self.failed_at) = Some(monotonic()),
+            }
+        }
+    }
+}
+
+impl MixedPeriods {
+    pub(super) fn is_empty(&self) -> bool {
+        self.periods.is_empty()
+    }
+
+    /// Returns a warning for each job of which `selections` include mixed series that the requester may see.
+    pub(super) fn warnings(
+        &self,
+        selections: &[QuerySelection],
+        query: &QueryContext<'_>,
+    ) -> Result<Vec<String>, QueryError> {
+        let mut jobs = BTreeSet::new();
+        for selection in selections {
+            let TimeRange { start_ms, end_ms } = selection.range;
+            let mut by_writer: BTreeMap<[&str; 2], Vec<&MixedPeriod>> = BTreeMap::new();
+            for period in &self.periods {
+                if period.from_ms <= end_ms
+                    && start_ms <= period.to_ms
+                    && !jobs.contains(&period.job)
+                {
+                    by_writer.entry([&period.scope, &period.instance]).or_default().push(period);
+                }
+            }
+            for periods in by_writer.values() {
+                jobs.extend(selected_jobs(selection, periods, query)?);
+            }
+        }
+        Ok(jobs.iter().take(WARNINGS_MAX).map(|job| warning(job)).collect())
+    }
+}
+
+/// Returns the jobs of `periods`, which have one scope and one instance, that `selection` has series of.
+fn selected_jobs(
+    selection: &QuerySelection,
+    periods: &[&MixedPeriod],
+    query: &QueryContext<'_>,
+) -> Result<Vec<String>, QueryError> {
+    let Some(first) = periods.first() else { return Ok(Vec::new()) };
+    let mut range = TimeRange { start_ms: first.from_ms, end_ms: first.to_ms };
+    for period in periods {
+        range.start_ms = range.start_ms.min(period.from_ms);
+        range.end_ms = range.end_ms.max(period.to_ms);
+    }
+
+    let mut matchers =
+        LabelScope::from_stored(&first.scope)?.narrow(&selection.matchers).into_owned();
+    matchers.push(LabelMatcher {
+        name: "instance".to_owned(),
+        op: MatchOp::Equal,
+        value: first.instance.clone(),
+    });
+
+    let question = LabelQuestion {
+        values_of: Some("job".to_owned()),
+        bytes_max: query.limits.output_bytes_max,
+    };
+    let mut jobs = query.engine.label_names_or_values(
+        &question,
+        &matchers,
+        range,
+        query.limits,
+        query.deadline,
+    )?;
+    jobs.retain(|job| periods.iter().any(|period| period.job == *job));
+    Ok(jobs)
+}
+
+fn warning(job: &str) -> String {
+    format!(
+        "several OpenTelemetry processes of job {job:?} write to the same series, so values and rates are wrong; \
+         give each process its own service.instance.id"
+    )
+}
+
+const AHEAD_MS: i64 = 5 * 60_000;
+const RETRY_MS: u64 = 60_000;
+const PROPOSALS_PER_REQUEST_MAX: usize = 10;
+const WARNINGS_MAX: usize = 10;
