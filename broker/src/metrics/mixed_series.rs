@@ -63,8 +63,18 @@ impl MixedSeries {
         }
     }
 
-    /// Records what one request has shown, unless that is known. What fails is tried again at a later export.
-    pub(super) fn record(&self, seen: Vec<MixedPeriod>) {
+    /// Records series that are still mixed. The periods reach ahead, so that they are extended only now and then.
+    pub(super) fn record_ongoing(&self, seen: Vec<MixedPeriod>) {
+        self.record(seen, AHEAD_MS);
+    }
+
+    /// Records series that were mixed until their processes were told apart.
+    pub(super) fn record_ended(&self, seen: Vec<MixedPeriod>) {
+        self.record(seen, 0);
+    }
+
+    /// Stores the periods that are not known. If that fails, it is left to a later export.
+    fn record(&self, seen: Vec<MixedPeriod>, ahead_ms: i64) {
         let known = self.periods();
         let is_new = |period: &MixedPeriod| {
             !known.periods.iter().any(|other| {
@@ -82,8 +92,7 @@ impl MixedSeries {
                 log::warn!("{}", warning(&period.job));
             }
 
-            // The period reaches ahead, so that it is extended only now and then.
-            let command = MixedPeriod { to_ms: period.to_ms + AHEAD_MS, ..period }.command();
+            let command = MixedPeriod { to_ms: period.to_ms + ahead_ms, ..period }.command();
             match self.gate.propose(command) {
                 Ok(strobe_cluster::ProposalOutcome::Applied(_)) => self.refresh(),
                 _ => *lock(&self.failed_at) = Some(monotonic()),
@@ -161,7 +170,7 @@ fn selected_jobs(
 
 fn warning(job: &str) -> String {
     format!(
-        "several OpenTelemetry processes of job {job:?} write to the same series, so values and rates are wrong; \
+        "several OpenTelemetry processes of job {job:?} have written to the same series, so values and rates may be wrong; \
          give each process its own service.instance.id"
     )
 }

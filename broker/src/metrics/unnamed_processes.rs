@@ -3,6 +3,9 @@
 //! A process keeps the series without `instance` for as long as it is alone, also across restarts. It gets an `instance`
 //! once another process has written those series since its own last export, or since its start. Each export leaves a
 //! sample of `target_info` that names its process, so all brokers decide from the same stored facts.
+//!
+//! Between its last export without an `instance` and its first with one, no series has a process' values. Queries of that
+//! time [warn](super::mixed_series).
 
 use crate::system::clock::{elapsed_ms, monotonic};
 use crate::system::threads::lock;
@@ -10,7 +13,8 @@ use std::cell::RefCell;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Mutex;
 use std::time::Instant;
-use strobe_formats::otlp_metrics::{UnnamedProcess, process_name};
+use strobe_cluster::kinds::mixed_series::MixedPeriod;
+use strobe_formats::otlp_metrics::{ProcessCollision, UnnamedProcess, process_name};
 use strobe_promql::{LabelScope, QueryError, QueryOutput};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -36,7 +40,9 @@ pub(super) struct RequestProcesses<'a> {
     scope: &'a LabelScope,
     /// Evaluates a query at a time.
     query: &'a dyn Fn(&str, i64) -> Result<QueryOutput, QueryError>,
-    verdicts: RefCell<HashMap<u64, bool>>,
+    verdicts: RefCell<HashMap<u64, Option<ProcessCollision>>>,
+    /// The times in which processes have lost their series to others.
+    pub(super) handovers: RefCell<Vec<MixedPeriod>>,
     exports_by_group: RefCell<HashMap<u64, LastExports>>,
 }
 
@@ -61,11 +67,12 @@ impl<'a> RequestProcesses<'a> {
             scope,
             query,
             verdicts: RefCell::default(),
+            handovers: RefCell::default(),
             exports_by_group: RefCell::default(),
         }
     }
 
-    pub(super) fn is_colliding(&self, process: &UnnamedProcess<'_>) -> bool {
+    pub(super) fn find_collision(&self, process: &UnnamedProcess<'_>) -> Option<ProcessCollision> {
         let hash = |seed, text: &str| xxh3_64_with_seed(text.as_bytes(), seed);
         let promoted = process.promoted.values();
         let group = promoted
@@ -74,20 +81,33 @@ impl<'a> RequestProcesses<'a> {
         *self.verdicts.borrow_mut().entry(key).or_insert_with(|| self.decide(process, group, key))
     }
 
-    fn decide(&self, process: &UnnamedProcess<'_>, group: u64, key: u64) -> bool {
+    fn decide(
+        &self,
+        process: &UnnamedProcess<'_>,
+        group: u64,
+        key: u64,
+    ) -> Option<ProcessCollision> {
         let UnnamedProcesses { alone, colliding } = self.known;
         if let Some(seen_at) = lock(colliding).get_mut(&key) {
             *seen_at = monotonic();
-            return true;
+            return Some(ProcessCollision::default());
         }
         let is_recent = |lone: &LoneProcess| elapsed_ms(lone.checked_at) < RECHECK_MS;
         let was_alone = lock(alone).get(&group).is_some_and(|it| it.key == key && is_recent(it));
         if was_alone && !self.exports_by_group.borrow().contains_key(&group) {
-            return false;
+            return None;
         }
 
-        let is_colliding = self.has_rival(process, group);
-        if is_colliding {
+        let collision = self.look_for_rival(process, group);
+        if let Some(ProcessCollision { unnamed_until_ms }) = collision {
+            self.handovers.borrow_mut().extend(unnamed_until_ms.map(|until_ms| MixedPeriod {
+                scope: self.scope.as_str().to_owned(),
+                job: process.job.to_owned(),
+                instance: String::new(),
+                from_ms: until_ms.min(process.at_ms),
+                to_ms: process.at_ms,
+            }));
+
             let mut colliding = lock(colliding);
             if colliding.len() >= PROCESSES_MAX {
                 colliding.retain(|_, seen_at| elapsed_ms(*seen_at) < RECHECK_MS);
@@ -103,22 +123,22 @@ impl<'a> RequestProcesses<'a> {
             }
             alone.insert(group, LoneProcess { key, checked_at: monotonic() });
         }
-        is_colliding
+        collision
     }
 
-    fn has_rival(&self, process: &UnnamedProcess<'_>, group: u64) -> bool {
+    fn look_for_rival(&self, process: &UnnamedProcess<'_>, group: u64) -> Option<ProcessCollision> {
         let mut by_group = self.exports_by_group.borrow_mut();
         let may_query = by_group.len() < QUERIES_MAX;
         let exports = by_group.entry(group).or_insert_with(|| {
             if may_query { self.last_exports(process) } else { LastExports::default() }
         });
 
-        let has_rival = exports.has_rival(process);
-        if !has_rival {
+        let collision = exports.collision_of(process);
+        if collision.is_none() {
             // A collector sends the points of several processes in one request.
             exports.add(process.name.to_owned(), process.at_ms);
         }
-        has_rival
+        collision
     }
 
     fn last_exports(&self, process: &UnnamedProcess<'_>) -> LastExports {
@@ -157,10 +177,14 @@ impl LastExports {
         self.by_time.insert((last_ms, name));
     }
 
-    fn has_rival(&self, process: &UnnamedProcess<'_>) -> bool {
-        let since_ms = self.last_ms.get(process.name).copied().unwrap_or(process.start_ms);
-        let rival = self.by_time.iter().rev().find(|(_, name)| name != process.name);
-        self.instances.contains(process.name) || rival.is_some_and(|(ms, _)| *ms >= since_ms)
+    fn collision_of(&self, process: &UnnamedProcess<'_>) -> Option<ProcessCollision> {
+        if self.instances.contains(process.name) {
+            return Some(ProcessCollision::default());
+        }
+        let unnamed_until_ms = self.last_ms.get(process.name).copied();
+        let since_ms = unnamed_until_ms.unwrap_or(process.start_ms);
+        let (rival_ms, _) = self.by_time.iter().rev().find(|(_, name)| name != process.name)?;
+        (*rival_ms >= since_ms).then_some(ProcessCollision { unnamed_until_ms })
     }
 }
 

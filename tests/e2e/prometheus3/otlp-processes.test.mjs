@@ -44,6 +44,29 @@ test("a process that only shows later that it is still running is told apart too
   assert.deepEqual(await seriesOf("late", 3), ["orders_total{instance=web-1:1} 100", "orders_total{} 10"]);
 });
 
+test("the series of a process that gets an instance end, unless the other process writes them", async () => {
+  const sendRoutes = (pid, from, at, routes) => {
+    const fields = { startTimeUnixNano: `${minute(from)}000000`, asDouble: 100 * pid + at };
+    const counted = (route) => point(minute(at), fields, { route });
+    const resource = { "service.name": "routes", "process.pid": String(pid) };
+    return exportMetrics(cluster[0], resource, [counter("hits", routes.map(counted))]);
+  };
+  await sendRoutes(1, 0, 1, ["old", "both"]);
+  await sendRoutes(2, 1.25, 1.5, ["new", "both"]);
+  await sendRoutes(1, 0, 2, ["old", "both"]);
+
+  const joined = 'hits_total * on (job, instance) group_left (process_pid) target_info{job="routes"}';
+  const found = await query(cluster[0], `sum by (process_pid) (${joined})`, instant(minute(2)));
+  const sums = found.data.result.map(({ metric, value }) => `${metric.process_pid}: ${value[1]}`);
+  assert.deepEqual(sums.sort(), ["1: 204", "2: 403"]);
+  assert.deepEqual(await values(cluster[0], "sum(hits_total)", instant(minute(2))), [607]);
+
+  const warnings = async (at) => (await query(cluster[0], "sum(hits_total)", instant(minute(at)))).warnings ?? [];
+  assert.match((await warnings(1.75)).join(), /processes of job "routes"/);
+  await sendRoutes(2, 1.25, 7.5, ["new", "both"]);
+  assert.deepEqual(await warnings(7.5), []);
+});
+
 test("gauges of two hosts at the same time are both stored, and the hosts' deltas still add up", async () => {
   const resource = (host) => ({ "service.name": "gauges", "host.name": host });
   for (const [host, asDouble] of Object.entries({ a: 5, b: 100 })) {

@@ -84,7 +84,7 @@ fn store(call: &ServiceCall<'_, MetricServices>) -> Result<Option<RejectedPoints
     let policy = OtlpPolicy {
         promoted: promoted_attributes,
         translation: &translation,
-        is_colliding: &|process| processes.is_colliding(process),
+        find_collision: &|process| processes.find_collision(process),
         may_write: &|metric, labels| {
             origin.scope.allows(|name| {
                 if name == NAME { Some(metric) } else { labels.get(name).map(String::as_str) }
@@ -105,8 +105,9 @@ fn store(call: &ServiceCall<'_, MetricServices>) -> Result<Option<RejectedPoints
     let collided = &writes.point_claims.find_collided(&decoded.claims, &writes.owners);
     if !decoded.starts.is_empty() {
         let mixed = writes.point_claims.find_mixed(&decoded.starts, &writes.owners, &origin.scope);
-        queries.mixed_series.record(mixed);
+        queries.mixed_series.record_ongoing(mixed);
     }
+    queries.mixed_series.record_ended(processes.handovers.take());
 
     let responses = RefCell::new(Vec::new());
     let store_piece = |decoded: &mut OtlpMetrics| {

@@ -14,6 +14,7 @@ mod translation;
 use crate::log_push::PushError;
 use crate::log_push::json_object::JsonObject;
 use crate::log_push::otlp::message::OtlpMessage;
+use crate::native_histogram::STALE;
 use crate::native_histogram::{NativeHistogram, PART_LABEL, TimedHistogram};
 use crate::protobuf::MessageFields;
 use crate::remote_write::builder::{ExpansionError, MessageBuilder};
@@ -38,7 +39,7 @@ pub struct OtlpPolicy<'a> {
     pub promoted: &'a [String],
     pub translation: &'a OtlpTranslation,
     /// Whether a process shares its series with another that is running. It then gets its name as `instance`.
-    pub is_colliding: &'a dyn Fn(&UnnamedProcess<'_>) -> bool,
+    pub find_collision: &'a dyn Fn(&UnnamedProcess<'_>) -> Option<ProcessCollision>,
     pub expanded_bytes_max: usize,
     /// The entries of the claims that have failed, in ascending order. Their points are rejected.
     pub collided: &'a [u64],
@@ -64,6 +65,13 @@ pub struct UnnamedProcess<'a> {
     pub at_ms: i64,
 }
 
+/// The verdict that a process needs an `instance`.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ProcessCollision {
+    /// The time of its previous export, if that had no `instance`. Its series of then end, or it would count twice.
+    pub unnamed_until_ms: Option<i64>,
+}
+
 /// What a sender says about a metric, in Prometheus' terms.
 #[derive(Clone, Copy, Debug)]
 pub struct MetricDescription<'a> {
@@ -82,7 +90,7 @@ impl OtlpPolicy<'_> {
             times,
             promoted: &[],
             translation: &translation::USUAL,
-            is_colliding: &|_| false,
+            find_collision: &|_| None,
             expanded_bytes_max,
             collided: &[],
             may_write: &|_, _| true,
@@ -128,6 +136,8 @@ struct ResourceReader<'a> {
     undecided_name: Option<String>,
     /// The `instance` of all but its deltas, if it collides.
     own_instance: Option<String>,
+    /// The time of the stale markers for its series without an `instance`, if it has only now got one.
+    renamed_ms: Option<i64>,
     point_times: BTreeSet<i64>,
     /// Of all its attributes.
     hash: u64,
@@ -201,6 +211,7 @@ fn decode(request: &OtlpMessage<'_>, policy: OtlpPolicy<'_>) -> Result<OtlpMetri
             scope_labels: BTreeMap::new(),
             undecided_name: name.filter(|name| !name.is_empty()),
             own_instance: None,
+            renamed_ms: None,
             point_times: BTreeSet::new(),
             hash,
             collisions: &mut collisions,
@@ -387,7 +398,8 @@ impl ResourceReader<'_> {
         }
         labels.extend(self.scope_labels.clone());
         labels.extend(self.identity.clone());
-        if head.temporality != DELTA && !labels.contains_key("instance") {
+        let may_be_renamed = head.temporality != DELTA && !labels.contains_key("instance");
+        if may_be_renamed {
             labels.extend(self.instance(start_ms, at_ms).map(|name| ("instance".to_owned(), name)));
         }
         labels.insert(METRIC_NAME.to_owned(), head.name.clone());
@@ -419,6 +431,14 @@ impl ResourceReader<'_> {
         };
         *self.out.point_sizes.entry(sample_count as u64).or_default() += 1;
 
+        if let Some(renamed_ms) = self.renamed_ms.filter(|_| may_be_renamed) {
+            let mut former_labels = labels.clone();
+            former_labels.remove("instance");
+            let mut markers = (head.kind.read)(point)?;
+            markers.mark_stale();
+            add_point(&mut self.out.cumulative, former_labels, markers, None, renamed_ms)?;
+        }
+
         let start = is_delta.then(|| WrittenSample {
             at_ms: if (1..at_ms).contains(&start_ms) { start_ms } else { at_ms },
             value: self.collisions.mark_delta(hash_numbers(
@@ -440,7 +460,13 @@ impl ResourceReader<'_> {
                 start_ms: if (1..at_ms).contains(&start_ms) { start_ms } else { at_ms },
                 at_ms,
             };
-            self.own_instance = (self.policy.is_colliding)(&process).then_some(name);
+            let collision = (self.policy.find_collision)(&process);
+            self.own_instance = collision.map(|_| name);
+
+            // What the other process has written since comes after the markers, and so stays.
+            let until_ms = collision.and_then(|collision| collision.unnamed_until_ms);
+            self.renamed_ms =
+                until_ms.map(|ms| ms + 1).filter(|ms| self.policy.times.fault(*ms).is_none());
         }
         self.own_instance.clone()
     }
@@ -522,8 +548,12 @@ impl ResourceReader<'_> {
         }
         let mut labels = self.policy.translation.labels_of(attributes)?;
         labels.extend(self.identity);
-        labels.extend(self.own_instance.map(|name| ("instance".to_owned(), name)));
         labels.insert(METRIC_NAME.to_owned(), "target_info".to_owned());
+        if let Some(at_ms) = self.renamed_ms {
+            let marker = WrittenSample { at_ms, value: STALE };
+            self.out.cumulative.add(&borrowed(&labels), &[marker])?;
+        }
+        labels.extend(self.own_instance.map(|name| ("instance".to_owned(), name)));
 
         // It has to be within the lookback of every point.
         let mut samples = Vec::from_iter(
