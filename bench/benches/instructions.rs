@@ -71,7 +71,8 @@ fn operations() -> Vec<(String, Times)> {
     all.extend(link.map(|name| (name.to_owned(), of(200, 1_200, false))));
     let block = ["block/rows taken", "block/seal", "block/scan"];
     all.extend(block.map(|name| (name.to_owned(), of(1, 3, false))));
-    let query = ["query/rate, 1 host, 1 h", "query/avg, 1000 hosts, 10 min"];
+    let query =
+        ["query/1 series, 1 step", "query/rate, 1 host, 1 h", "query/avg, 1000 hosts, 10 min"];
     all.extend(query.map(|name| (name.to_owned(), of(2, 6, true))));
     all
 }
@@ -289,6 +290,7 @@ fn queries(part: &str, dir: &Path, times: u64) {
     let (store, _writer) = open(dir);
     let engine = QueryEngine::new(store);
     let (text, start_ms) = match part {
+        "1 series, 1 step" => (r#"node_load1{instance="host-0001"}"#, END),
         "rate, 1 host, 1 h" => {
             (r#"rate(node_context_switches_total{instance="host-0001"}[1m])"#, T0)
         }

@@ -128,7 +128,7 @@ impl Evaluation<'_> {
         Ok(Some(pages))
     }
 
-    /// Computes this store's page while the peers compute theirs.
+    /// Computes this store's page while the peers compute theirs, or a small one before.
     fn ask_all(
         &self,
         peers: &dyn PeerSelector,
@@ -136,13 +136,20 @@ impl Evaluation<'_> {
         leaf: &LeafReduction,
     ) -> Result<Option<Vec<StepsPage>>, QueryError> {
         let Some(parts) = self.select_own(question, leaf)? else { return Ok(None) };
-        let (own, others) = std::thread::scope(|scope| {
-            let asking =
-                scope.spawn(|| (self.ask_peers(peers, question, leaf), heap::take_growth()));
-            (self.compute_page(question, leaf, parts), asking.join())
-        });
-        let (others, growth) = others.map_err(|_| QueryError::Internal("a thread has panicked"))?;
-        heap::add_growth(growth);
+        let is_small = parts.iter().map(SelectedPart::len).sum::<usize>() <= FEW_SERIES;
+        let (own, others) = if is_small {
+            (self.compute_page(question, leaf, parts), self.ask_peers(peers, question, leaf))
+        } else {
+            let (own, others) = std::thread::scope(|scope| {
+                let asking =
+                    scope.spawn(|| (self.ask_peers(peers, question, leaf), heap::take_growth()));
+                (self.compute_page(question, leaf, parts), asking.join())
+            });
+            let (others, growth) =
+                others.map_err(|_| QueryError::Internal("a thread has panicked"))?;
+            heap::add_growth(growth);
+            (own, others)
+        };
 
         let own = own?;
         let Some(mut pages) = others? else { return Ok(None) };
@@ -378,6 +385,8 @@ fn instances_of(pages: &[StepsPage], owners: &BTreeSet<u64>) -> LabelMatcher {
 
 /// Leaves room for the message around it.
 pub(crate) const ANSWER_BYTES_MAX: usize = MESSAGE_BYTES_MAX - (1 << 20);
+/// Computing so many takes about as long as starting a thread.
+const FEW_SERIES: usize = 16;
 const SHARED_ONE_IN: usize = 4;
 /// Their names have to fit a regular expression.
 const SHARED_OWNERS_MAX: usize = 500;

@@ -3,18 +3,23 @@
 //! It takes the place of an inverted index. It has a fixed size, covers sealed series too, and a series that ends
 //! costs it nothing. With 300 distinct labels in a source, under 1 % of the lookups for another pass. With many
 //! thousands all do, and the source's schemas are bisected by metric.
+//!
+//! It is read without the source's lock, since taking thousands of those is most of a small query. It is changed only under
+//! the write lock, and bits are never cleared. Relaxed: a query that must find a series is ordered after its write anyway.
 
 use super::{NameRef, SectionSchema};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use strobe_wire::schema::Labels;
 
-/// A Bloom filter of the metrics and labels that a source's series have had.
-#[derive(Debug, Default)]
-pub(crate) enum LabelFilter {
-    #[default]
-    Empty,
-    Bits(Box<[u64; WORDS]>),
-    /// A host. Its schemas are shared, and a selection looks at each only once.
-    Any,
+/// A Bloom filter of the metrics and labels that a source's series have had. Clones share it.
+#[derive(Clone, Debug)]
+pub(crate) struct LabelFilter(Arc<[AtomicU64; WORDS]>);
+
+impl Default for LabelFilter {
+    fn default() -> Self {
+        Self(Arc::new([const { AtomicU64::new(0) }; WORDS]))
+    }
 }
 
 impl LabelFilter {
@@ -22,7 +27,8 @@ impl LabelFilter {
         if schema.is_remote() {
             schema.names().for_each(|name| self.add(name));
         } else {
-            *self = Self::Any;
+            // A host passes every lookup. Its schemas are shared, and a selection looks at each only once.
+            self.0.iter().for_each(|word| word.store(u64::MAX, Relaxed));
         }
     }
 
@@ -31,21 +37,15 @@ impl LabelFilter {
     }
 
     pub(crate) fn add(&mut self, name: NameRef<'_>) {
-        if matches!(self, Self::Empty) {
-            *self = Self::Bits(Box::new([0; WORDS]));
-        }
-        if let Self::Bits(words) = self {
-            name.each_hash(|hash| words[word_index(hash)] |= bits(hash));
-        }
+        name.each_hash(|hash| {
+            let word = &self.0[word_index(hash)];
+            word.store(word.load(Relaxed) | bits(hash), Relaxed);
+        });
     }
 
-    /// Takes a [`super::label_hash`].
-    pub(crate) fn may_have(&self, hash: u64) -> bool {
-        match self {
-            Self::Empty => false,
-            Self::Bits(words) => words[word_index(hash)] & bits(hash) == bits(hash),
-            Self::Any => true,
-        }
+    /// Takes results of [`super::label_hash`].
+    pub(crate) fn may_have_all(&self, hashes: &[u64]) -> bool {
+        hashes.iter().all(|&hash| self.0[word_index(hash)].load(Relaxed) & bits(hash) == bits(hash))
     }
 }
 

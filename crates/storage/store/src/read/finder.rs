@@ -364,7 +364,7 @@ impl RequiredLabels {
     }
 
     pub(super) fn may_be_in(&self, source: &SourceState) -> bool {
-        self.hashes.iter().all(|hash| source.filter.may_have(*hash))
+        source.filter.may_have_all(&self.hashes)
     }
 }
 

@@ -33,7 +33,7 @@ impl Store {
     #[doc(hidden)]
     pub fn index_ended_series(&self, is_wanted: impl Fn() -> bool) {
         let directory = &self.shared.directory;
-        for group in directory.snapshot(TimeRange::ALL).groups.iter().rev() {
+        for group in directory.snapshot(TimeRange::ALL, &[]).groups.iter().rev() {
             let mut kept_bytes = directory.index_bytes();
             if !is_wanted() || kept_bytes >= self.shared.memory.index_bytes {
                 return;
@@ -50,8 +50,10 @@ impl Store {
         matchers: &[CompiledMatcher],
         range: TimeRange,
     ) -> DirectorySnapshot<SeriesSource> {
+        let snapshot =
+            || self.shared.directory.snapshot(range, &RequiredLabels::of(matchers).hashes);
         if matchers.iter().all(|matcher| matcher.required_value(INSTANCE).is_none()) {
-            return self.shared.directory.snapshot(range);
+            return snapshot();
         }
 
         // The few sections of one instance are found soonest in its sources.
@@ -65,7 +67,7 @@ impl Store {
                 taken_at: Revision::default(),
             };
         }
-        DirectorySnapshot { sources, ..self.shared.directory.snapshot(range) }
+        DirectorySnapshot { sources, ..snapshot() }
     }
 
     /// Calls `visit` for each group with series that satisfy all matchers, and may have samples in `range`.

@@ -206,9 +206,14 @@ impl SeriesSource {
     /// Creates a source of this store, without labels.
     pub(crate) fn local(id: u128, directory: &Arc<IdleDirectory<Self>>) -> Arc<Self> {
         Arc::new_cyclic(|source| {
-            let link =
-                DirectoryLink { directory: Arc::clone(directory), id, source: source.clone() };
             let new = Self::new(id, Labels::default());
+            let filter = new.read().filter.clone();
+            let link = DirectoryLink {
+                directory: Arc::clone(directory),
+                id,
+                source: source.clone(),
+                filter,
+            };
             new.write().idle = IdleSections::linked(link);
             new
         })
@@ -216,9 +221,8 @@ impl SeriesSource {
 
     fn new(id: u128, labels: Labels) -> Self {
         let (labels, layout) = (Arc::new(labels), Revision::next());
-        let mut filter = LabelFilter::default();
-        filter.add_source_labels(&labels);
-        let state = SourceState { labels, layout, filter, ..SourceState::default() };
+        let mut state = SourceState { labels, layout, ..SourceState::default() };
+        state.filter.add_source_labels(&state.labels);
         Self { id, origin: SourceOrigin::Local, state: RwLock::new(state) }
     }
 

@@ -11,8 +11,8 @@
 
 use super::revision::Revision;
 use crate::TimeRange;
-use crate::names::MetricFilter;
 use crate::names::name_index::NameIndex;
+use crate::names::{LabelFilter, MetricFilter};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
@@ -24,8 +24,14 @@ pub(crate) struct IdleDirectory<S>(Mutex<DirectoryState<S>>);
 
 #[derive(Debug)]
 struct DirectoryState<S> {
-    awake: BTreeMap<u128, Weak<S>>,
+    awake: BTreeMap<u128, AwakeSource<S>>,
     groups: BTreeMap<GroupId, Arc<SectionGroup<S>>>,
+}
+
+#[derive(Debug)]
+struct AwakeSource<S> {
+    source: Weak<S>,
+    filter: LabelFilter,
 }
 
 /// Where a section is listed.
@@ -85,12 +91,14 @@ impl<S> Clone for ListedSection<S> {
 }
 
 impl<S> IdleDirectory<S> {
-    pub(crate) fn snapshot(&self, range: TimeRange) -> DirectorySnapshot<S> {
+    /// Leaves out the sources that lack one of the labels with these hashes.
+    pub(crate) fn snapshot(&self, range: TimeRange, required: &[u64]) -> DirectorySnapshot<S> {
         let taken_at = Revision::next();
         let state = lock(&self.0);
         let groups = state.groups.values().filter(|group| range.meets(group.span));
+        let candidates = state.awake.values().filter(|awake| awake.filter.may_have_all(required));
         DirectorySnapshot {
-            sources: state.awake.values().filter_map(Weak::upgrade).collect(),
+            sources: candidates.filter_map(|awake| awake.source.upgrade()).collect(),
             groups: groups.cloned().collect(),
             taken_at,
         }
@@ -110,7 +118,7 @@ impl<S> IdleDirectory<S> {
         let minutes_max =
             if self.index_bytes() >= bytes_max { CROWDED_MINUTES_MAX } else { IDLE_MINUTES_MAX };
         let mut state = lock(&self.0);
-        state.awake.retain(|_, source| source.strong_count() > 0);
+        state.awake.retain(|_, awake| awake.source.strong_count() > 0);
         for group in state.groups.values_mut() {
             group.is_shrinking.store(false, Ordering::Relaxed);
             if group.index.get().is_some()
@@ -121,8 +129,10 @@ impl<S> IdleDirectory<S> {
         }
     }
 
-    pub(super) fn wake(&self, id: u128, source: &Weak<S>) {
-        lock(&self.0).awake.insert(id, source.clone());
+    pub(super) fn wake(&self, id: u128, source: &Weak<S>, filter: &LabelFilter) {
+        lock(&self.0)
+            .awake
+            .insert(id, AwakeSource { source: source.clone(), filter: filter.clone() });
     }
 
     pub(super) fn put_to_sleep(&self, id: u128) {

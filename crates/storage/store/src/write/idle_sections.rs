@@ -6,6 +6,7 @@ use super::idle_directory::{IdleDirectory, ListedSection};
 use super::revision::Revision;
 use super::section::IdleSection;
 use crate::TimeRange;
+use crate::names::LabelFilter;
 use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::{Arc, Weak};
@@ -28,6 +29,7 @@ pub(crate) struct DirectoryLink<S> {
     pub(crate) directory: Arc<IdleDirectory<S>>,
     pub(crate) id: u128,
     pub(crate) source: Weak<S>,
+    pub(crate) filter: LabelFilter,
 }
 
 impl<S> IdleSections<S> {
@@ -103,7 +105,7 @@ impl<S> IdleSections<S> {
     /// Call it before the source gets a series that is in no listed section.
     pub(super) fn wake_source(&mut self) {
         if let Some(link) = self.link.as_ref().filter(|_| !self.is_awake) {
-            link.directory.wake(link.id, &link.source);
+            link.directory.wake(link.id, &link.source, &link.filter);
             self.is_awake = true;
         }
     }
