@@ -28,7 +28,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::{Duration, Instant};
 use strobe_cluster::kinds::{accounts, sign_ins};
-use strobe_promql::LabelScope;
 use strobe_wire::message::RequestOrigin;
 use strobe_wire::pki::CertificateAuthority;
 
@@ -229,15 +228,15 @@ impl AuthService {
         Arc::clone(&self.state().directory)
     }
 
-    /// Returns a function that returns the limited scopes of all users and keys, whenever the accounts have changed.
-    pub(crate) fn watch_scopes(self: Arc<Self>) -> impl FnMut() -> Option<Vec<LabelScope>> {
+    /// Returns a function that returns the accounts, whenever they have changed.
+    pub(crate) fn watch_accounts(self: Arc<Self>) -> impl FnMut() -> Option<Arc<AccountDirectory>> {
         let mut seen = std::sync::Weak::new();
         move || {
             let directory = self.directory();
             if std::mem::replace(&mut seen, Arc::downgrade(&directory)).ptr_eq(&seen) {
                 return None;
             }
-            Some(directory.limited_scopes())
+            Some(directory)
         }
     }
 

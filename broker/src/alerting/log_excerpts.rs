@@ -10,17 +10,28 @@ use super::alert_scope::is_in;
 use super::rules::rule_set::RuleSet;
 use crate::access::directory::{AccountDirectory, AccountKind};
 use crate::http::account::AccountRole;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use strobe_logql::LogEngine;
 use strobe_logql::syntax::ast::LogExpr;
-use strobe_promql::{LabelScope, SeriesOwners};
+use strobe_promql::{LabelScope, SeriesLabels, SeriesOwners};
+use strobe_rules::alert::RuleOrigin;
 use strobe_rules::default_rules::DEFAULT_RULES_NAME;
 use strobe_rules::labels::{LabelFingerprint, LabelSet};
 use strobe_rules::log_rules::{LINES_ANNOTATION, LINK_ANNOTATION, LogExcerpt};
 use strobe_rules::message_template::reading_order;
 use strobe_rules::notification::Notification;
-use strobe_rules::rule_file::RuleGroup;
+use strobe_rules::rule_file::{RuleDefinition, RuleGroup};
 use strobe_store::{LabelMatcher, MatchOp};
+
+/// A firing alert about logs.
+struct LogAlert<'a> {
+    labels: &'a LabelSet,
+    origin: &'a RuleOrigin,
+    group: &'a RuleGroup,
+    rule: &'a RuleDefinition,
+    /// How many alerts of the same limited writers come before it in the message.
+    place: usize,
+}
 
 /// Returns `None` if none of the alerts that come first in the message is about logs.
 pub(super) fn with_lines(
@@ -30,24 +41,14 @@ pub(super) fn with_lines(
     accounts: &AccountDirectory,
     engine: &LogEngine<'_>,
 ) -> Option<Notification> {
-    let mut rules = HashMap::new();
-    for group in rule_set.groups() {
-        let with_lines = group.rules.iter().filter(|rule| rule.has_lines());
-        rules.extend(with_lines.map(|rule| (rule.id.as_str(), (group, rule))));
-    }
-
     let mut excerpts = HashMap::<LabelFingerprint, LogExcerpt>::new();
-    for alert in reading_order(notification) {
-        if alert.is_resolved(notification.decided_ms) || excerpts.len() == LINKED_ALERTS_MAX {
-            break;
-        }
-        let Some(origin) = &alert.origin else { continue };
-        let Some((group, rule)) = rules.get(origin.rule_id.as_str()) else { continue };
-
+    for LogAlert { labels, origin, group, rule, place } in
+        linked_alerts(notification, rule_set, accounts)
+    {
         // The setting's 0 keeps all lines out of notifications, whatever a rule says.
-        let shows_lines = usual_lines_max > 0 && excerpts.len() < QUOTED_ALERTS_MAX;
+        let shows_lines = usual_lines_max > 0 && place < QUOTED_ALERTS_MAX;
         let lines_max = if shows_lines { rule.log_lines().unwrap_or(usual_lines_max) } else { 0 };
-        let scope = audience_scope(accounts, &alert.labels);
+        let scope = audience_scope(accounts, labels);
         let mut excerpt = match &scope {
             Some(scope) => {
                 let engine = LogEngine { scope, ..*engine };
@@ -66,7 +67,7 @@ pub(super) fn with_lines(
         if let Some(excerpt) = excerpt.as_mut().filter(|it| is_narrowed && it.lines.is_empty()) {
             excerpt.warnings.push(OUT_OF_SCOPE.to_owned());
         }
-        excerpts.extend(excerpt.map(|excerpt| (alert.labels.fingerprint(), excerpt)));
+        excerpts.extend(excerpt.map(|excerpt| (labels.fingerprint(), excerpt)));
     }
     if excerpts.is_empty() {
         return None;
@@ -83,6 +84,40 @@ pub(super) fn with_lines(
         }
     }
     Some(copy)
+}
+
+/// Returns the alerts that get a link. Those that a limited writer may have caused take no places from the others, and the
+/// first of each come first, since the time for the search is limited.
+fn linked_alerts<'a>(
+    notification: &'a Notification,
+    rule_set: &'a RuleSet,
+    accounts: &AccountDirectory,
+) -> Vec<LogAlert<'a>> {
+    let mut rules = HashMap::new();
+    for group in rule_set.groups() {
+        let with_lines = group.rules.iter().filter(|rule| rule.has_lines());
+        rules.extend(with_lines.map(|rule| (rule.id.as_str(), (group, rule))));
+    }
+
+    let owners = SeriesOwners::new(accounts.limited_writer_scopes());
+    let mut counts: BTreeMap<Vec<usize>, usize> = BTreeMap::new();
+    let mut linked = Vec::new();
+    for alert in reading_order(notification) {
+        if alert.is_resolved(notification.decided_ms) {
+            break;
+        }
+        let Some(origin) = &alert.origin else { continue };
+        let Some(&(group, rule)) = rules.get(origin.rule_id.as_str()) else { continue };
+
+        let owner = owners.owner_of(&SeriesLabels::from_pairs(origin.series.0.clone()));
+        let count = counts.entry(owner.writers().to_vec()).or_default();
+        if *count < LINKED_ALERTS_MAX {
+            linked.push(LogAlert { labels: &alert.labels, origin, group, rule, place: *count });
+            *count += 1;
+        }
+    }
+    linked.sort_by_key(|alert| alert.place);
+    linked
 }
 
 /// Returns the limited writers whose lines the rules of a group keep apart.

@@ -12,7 +12,7 @@ use crate::hosts::certificates::CertificateIssuer;
 use crate::hosts::check_service::{CheckMessage, CheckService};
 use crate::hosts::run::token_claims;
 use crate::logs;
-use crate::logs::ingest::demotion::ReaderScopeWatcher;
+use crate::logs::ingest::demotion::{AccountScopes, ScopeWatcher};
 use crate::metrics::ingest::Ingest;
 use crate::metrics::live_feed::LiveFeed;
 use crate::metrics::run::writer;
@@ -168,7 +168,7 @@ impl RunningBroker {
             log_store.writer,
             log_store.maintenance,
             pod_labels::start(&parts.config.settings),
-            ReaderScopeWatcher(Box::new(Arc::clone(&services.access.auth).watch_scopes())),
+            watch_scopes(&services),
         )?;
         let control_socket = requests::start_control_socket(&parts, &services)?;
         redis_loops.map_or(Ok(()), |loops| loops.start(&parts.threads))?;
@@ -342,6 +342,17 @@ fn open_link(
         seed: None,
         accept: Some(AcceptConfig { secret, grace_s: config.certificate_life_s }),
     })?)
+}
+
+fn watch_scopes(services: &Services) -> ScopeWatcher {
+    let mut changed_accounts = Arc::clone(&services.access.auth).watch_accounts();
+    ScopeWatcher(Box::new(move || {
+        let accounts = changed_accounts()?;
+        Some(AccountScopes {
+            all: accounts.limited_scopes(),
+            writers: accounts.limited_writer_scopes(),
+        })
+    }))
 }
 
 /// Connections at once: ten thousand agents with one for metrics and one for logs, and as many in their handshake.

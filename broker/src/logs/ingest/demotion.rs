@@ -5,6 +5,9 @@
 //!
 //! Rules and rights select by labels, and cannot see metadata. So a label stays if the stream owes it its retention,
 //! its durability, or a reader.
+//!
+//! Values are counted for each *owner*: the limited writers who may have sent a stream. So none of them can get the labels
+//! of another team demoted.
 
 use crate::logs::redis::gated_writer::GatedLogWriter;
 use foldhash::fast::RandomState;
@@ -21,20 +24,40 @@ use strobe_wire::logs::{
 #[derive(Debug)]
 pub(super) struct LabelDemotion {
     pub(super) values_max: usize,
-    names: HashMap<String, RecentValues>,
+    /// By a hash of the writers' scopes.
+    owners: HashMap<u64, OwnerValues>,
     hasher: RandomState,
-    /// The size of all sets together.
-    tracked: usize,
     hour: i64,
 }
 
-/// Returns the limited scopes of all users and keys, if they have changed. They belong to a feature above this one.
-pub(crate) struct ReaderScopeWatcher(pub(crate) Box<dyn FnMut() -> Option<Vec<LabelScope>> + Send>);
+#[derive(Debug, Default)]
+struct OwnerValues {
+    names: HashMap<String, RecentValues>,
+    /// The size of all sets together.
+    tracked: usize,
+}
+
+/// How many values an owner may have.
+#[derive(Clone, Copy)]
+struct ValueLimits {
+    of_label: usize,
+    in_all: usize,
+}
+
+/// The limited scopes of users and keys.
+#[derive(Debug, Default)]
+pub(crate) struct AccountScopes {
+    pub(crate) all: Vec<LabelScope>,
+    pub(crate) writers: Vec<LabelScope>,
+}
+
+/// Returns the scopes, if they have changed. They belong to a feature above this one.
+pub(crate) struct ScopeWatcher(pub(crate) Box<dyn FnMut() -> Option<AccountScopes> + Send>);
 
 /// What depends on a stream's labels.
 pub(super) struct LabelDependents<'a> {
     pub(super) writer: &'a GatedLogWriter,
-    pub(super) scopes: &'a [LabelScope],
+    pub(super) scopes: &'a AccountScopes,
     /// Those of the sender's host.
     pub(super) host_labels: &'a [LogLabel],
 }
@@ -66,7 +89,7 @@ enum CrowdedLabel {
 impl LabelDemotion {
     pub(super) fn new(values_max: usize) -> Self {
         let hasher = RandomState::default();
-        Self { values_max, names: HashMap::new(), hasher, tracked: 0, hour: 0 }
+        Self { values_max, owners: HashMap::new(), hasher, hour: 0 }
     }
 
     /// Moves labels into each entry's metadata. Returns whether there were any.
@@ -78,13 +101,23 @@ impl LabelDemotion {
         now_ns: i64,
     ) -> bool {
         self.advance(now_ns);
+        let owner = self.owner_of(&stream.labels, &dependents.scopes.writers);
+        let sharers = if owner == NO_WRITER { 1 } else { dependents.scopes.writers.len() };
+        let limits = ValueLimits {
+            of_label: self.values_max,
+            in_all: (TRACKED_MAX / sharers).max(2 * self.values_max),
+        };
+        let values = self.owners.entry(owner).or_default();
 
         // Each label is tried without those before it, since two may each be dispensable and yet not both.
         let mut demoted: Vec<LogLabel> = Vec::new();
         for label in &stream.labels {
             let is_fixed = [SERVICE_NAME, DEMOTED_LABEL].contains(&label.name.as_str())
                 || dependents.host_labels.contains(label);
-            if is_fixed || which == DemotedLabels::Crowded && self.admit(label) {
+            if is_fixed
+                || which == DemotedLabels::Crowded
+                    && values.admit(&label.name, self.hasher.hash_one(&label.value), limits)
+            {
                 continue;
             }
             let stays = |other: &&LogLabel| *other != label && !demoted.contains(other);
@@ -98,7 +131,7 @@ impl LabelDemotion {
                 CrowdedLabel::Demoted
             };
             if which == DemotedLabels::Crowded {
-                self.report(&label.name, outcome);
+                values.report(&label.name, outcome);
             }
         }
         !demoted.is_empty() && demote(stream, &demoted)
@@ -111,28 +144,51 @@ impl LabelDemotion {
         }
         let is_next = hour == self.hour + 1;
         self.hour = hour;
+        self.owners.retain(|_, owner| {
+            owner.begin_hour();
+            is_next && owner.tracked > 0
+        });
+    }
+
+    fn owner_of(&self, labels: &[LogLabel], writers: &[LabelScope]) -> u64 {
+        let allowing = writers.iter().filter(|scope| scope.allows(|name| value_of(labels, name)));
+        let owner = allowing
+            .fold(NO_WRITER, |hash, scope| hash.wrapping_add(self.hasher.hash_one(scope.as_str())));
+
+        // Scopes that overlap make many combinations.
+        let has_room = self.owners.len() <= OWNERS_PER_WRITER * writers.len();
+        if owner == NO_WRITER || has_room || self.owners.contains_key(&owner) {
+            owner
+        } else {
+            OTHER_WRITERS
+        }
+    }
+}
+
+impl OwnerValues {
+    fn begin_hour(&mut self) {
         self.names.retain(|_, values| {
             let last_hour = std::mem::take(&mut values.this_hour);
             *values = RecentValues { last_hour, ..RecentValues::default() };
-            is_next && !values.last_hour.is_empty()
+            !values.last_hour.is_empty()
         });
         self.tracked = self.names.values().map(|values| values.last_hour.len()).sum();
     }
 
-    fn admit(&mut self, label: &LogLabel) -> bool {
-        if !self.names.contains_key(&label.name) && self.names.len() < NAMES_MAX {
-            self.names.insert(label.name.clone(), RecentValues::default());
+    /// Returns whether the value with this hash may stay a label.
+    fn admit(&mut self, name: &str, hash: u64, limits: ValueLimits) -> bool {
+        if !self.names.contains_key(name) && self.names.len() < NAMES_MAX {
+            self.names.insert(name.to_owned(), RecentValues::default());
         }
-        let Some(values) = self.names.get_mut(&label.name) else { return false };
+        let Some(values) = self.names.get_mut(name) else { return false };
 
-        let hash = self.hasher.hash_one(&label.value);
         if values.this_hour.contains(&hash) || values.last_hour.remove(&hash) {
             values.this_hour.insert(hash);
             return true;
         }
 
         let count = values.this_hour.len() + values.last_hour.len();
-        if count < self.values_max && self.tracked < TRACKED_MAX.max(2 * self.values_max) {
+        if count < limits.of_label && self.tracked < limits.in_all {
             self.tracked += 1;
             values.this_hour.insert(hash);
             return true;
@@ -169,12 +225,14 @@ impl LabelDependents<'_> {
     /// Returns whether somebody may read a stream by a scope that requires `label`. A scope that only excludes some
     /// values does not count, since it would keep all others from ever being demoted.
     fn is_read_by(&self, labels: &[LogLabel], label: &LogLabel) -> bool {
-        let value_of = |name: &str| {
-            labels.iter().find(|label| label.name == name).map(|label| label.value.as_str())
-        };
+        let value_of = |name: &str| value_of(labels, name);
         let value_without = |name: &str| if name == label.name { None } else { value_of(name) };
-        self.scopes.iter().any(|scope| scope.allows(value_of) && !scope.allows(value_without))
+        self.scopes.all.iter().any(|scope| scope.allows(value_of) && !scope.allows(value_without))
     }
+}
+
+pub(crate) fn value_of<'a>(labels: &'a [LogLabel], name: &str) -> Option<&'a str> {
+    labels.iter().find(|label| label.name == name).map(|label| label.value.as_str())
 }
 
 /// Moves labels into each entry's metadata. Returns whether they fit.
@@ -211,9 +269,13 @@ fn demote(stream: &mut PushedStream, demoted: &[LogLabel]) -> bool {
 }
 
 /// Names, comma-separated, the labels that a stream's entries have as metadata instead.
-const DEMOTED_LABEL: &str = "strobe_demoted";
+pub(crate) const DEMOTED_LABEL: &str = "strobe_demoted";
+/// Owners that are no hash.
+const NO_WRITER: u64 = 0;
+const OTHER_WRITERS: u64 = 1;
+const OWNERS_PER_WRITER: usize = 2;
 const NAMES_MAX: usize = 1000;
-/// About 20 MB of hashes.
+/// About 20 MB of hashes. Limited writers share as many again.
 const TRACKED_MAX: usize = 1_000_000;
 /// What copying labels into the entries of one stream may add.
 const ADDED_BYTES_MAX: usize = 8 << 20;

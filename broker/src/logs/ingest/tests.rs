@@ -172,7 +172,7 @@ fn a_crowded_label_stays_where_a_rule_or_a_reader_depends_on_it() {
     let retention_rules = vec![strobe_log_store::RetentionRule { matchers, retention_ms: 0 }];
     let config = rig.store.snapshot().config().clone();
     rig.store.set_config(LogStoreConfig { retention_rules, ..config });
-    rig.writer.reader_scopes = [r#"tenant="shop""#, r#"user!="secret""#]
+    rig.writer.scopes.all = [r#"tenant="shop""#, r#"user!="secret""#]
         .map(|scope| strobe_promql::LabelScope::parse(scope).unwrap())
         .into();
 
@@ -184,6 +184,21 @@ fn a_crowded_label_stays_where_a_rule_or_a_reader_depends_on_it() {
         "3: 0 unknown service_name=s strobe_demoted=tenant,user | tenant=3 | user=3",
         "bank: 0 unknown service_name=s strobe_demoted=user tenant=bank | user=bank",
         "shop: 0 unknown service_name=s strobe_demoted=user tenant=shop | user=shop",
+    ];
+    assert_eq!(rig.stored()[2..], expected);
+}
+
+#[test]
+fn a_limited_writer_gets_only_its_own_labels_demoted() {
+    let mut rig = WriterRig::new(10);
+    rig.writer.scopes.writers = vec![strobe_promql::LabelScope::parse(r#"team="shop""#).unwrap()];
+    for (team, user) in [("shop", "1"), ("shop", "2"), ("shop", "3"), ("bank", "4")] {
+        let labels = [("service_name", "s"), ("team", team), ("user", user)];
+        assert_eq!(rig.push(&labels, user, NOW_NS), LogReply::Stored);
+    }
+    let expected = [
+        "3: 0 unknown service_name=s strobe_demoted=user team=shop | user=3",
+        "4: 0 unknown service_name=s team=bank user=4",
     ];
     assert_eq!(rig.stored()[2..], expected);
 }

@@ -3,7 +3,7 @@
 use super::admit;
 use super::client_sources::ClientSourceQuota;
 use super::counts::LogIngestEvent;
-use super::demotion::{DemotedLabels, LabelDemotion, LabelDependents};
+use super::demotion::{AccountScopes, DemotedLabels, LabelDemotion, LabelDependents};
 use super::queue::{LogIngest, LogJob, LogPayload, LogReply};
 use crate::logs::pipelines::LogPipelines;
 use crate::logs::redis::LogRedisService;
@@ -18,7 +18,6 @@ use std::sync::Arc;
 use strobe_formats::log_push::PushedStream;
 use strobe_log_pipeline::deploy::PROCESSED_BATCH_MARK;
 use strobe_log_store::{LogStoreError, LogWriter};
-use strobe_promql::LabelScope;
 use strobe_wire::logs::{BATCH_BYTES_MAX, EntryBuffer, LogBatch, LogLabel, LogRun};
 
 /// The only writer of the log store.
@@ -30,8 +29,7 @@ pub(crate) struct LogWriteLoop {
     pub(crate) labeler: Option<RunLabeler>,
     /// Is told when a commit fails, so that a cluster can move the shards.
     pub(crate) health: BrokerHealth,
-    /// The limited scopes of all users and keys.
-    pub(crate) reader_scopes: Vec<LabelScope>,
+    pub(crate) scopes: AccountScopes,
     demotion: LabelDemotion,
     has_passed_stream_limit: bool,
     client_sources: ClientSourceQuota,
@@ -61,7 +59,7 @@ impl LogWriteLoop {
             client_sources: ClientSourceQuota::default(),
 
             pipelines: None,
-            reader_scopes: Vec::new(),
+            scopes: AccountScopes::default(),
             labeler: None,
             health: BrokerHealth::default(),
             decompressor: zstd::zstd_safe::DCtx::create(),
@@ -320,7 +318,7 @@ impl LogWriteLoop {
         now_ns: i64,
     ) -> bool {
         let dependents =
-            LabelDependents { writer: &self.writer, scopes: &self.reader_scopes, host_labels };
+            LabelDependents { writer: &self.writer, scopes: &self.scopes, host_labels };
         self.demotion.apply(stream, which, &dependents, now_ns)
     }
 

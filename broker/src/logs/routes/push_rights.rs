@@ -1,10 +1,15 @@
 //! Decides whether a sender's label scope allows what it pushes.
 
+use crate::logs::ingest::demotion::{DEMOTED_LABEL, value_of};
 use strobe_promql::LabelScope;
 use strobe_wire::logs::{EntryBuffer, LogLabel};
 
 /// Returns why a stream is outside the scope.
 pub(super) fn stream_violation(scope: &LabelScope, labels: &[LogLabel]) -> Option<String> {
+    // Other teams' queries would warn of labels that were never demoted.
+    if scope.is_limited() && value_of(labels, DEMOTED_LABEL).is_some() {
+        return Some(format!("only brokers set the label {DEMOTED_LABEL}"));
+    }
     let is_allowed = scope.allows(|name| value_of(labels, name));
     (!is_allowed).then(|| format!("the stream's labels do not match {scope}"))
 }
@@ -33,8 +38,4 @@ pub(super) fn violation(
         !scope.allows(|name| value_of(labels, name).or((name == field.name).then_some(field.value)))
     })?;
     Some(format!("the metadata `{}` of an entry does not match {scope}", forbidden.name))
-}
-
-fn value_of<'a>(labels: &'a [LogLabel], name: &str) -> Option<&'a str> {
-    labels.iter().find(|label| label.name == name).map(|label| label.value.as_str())
 }

@@ -8,7 +8,7 @@ pub(crate) mod series;
 
 use super::LogServices;
 use super::compaction::CompactionRequests;
-use super::ingest::demotion::ReaderScopeWatcher;
+use super::ingest::demotion::ScopeWatcher;
 use super::ingest::queue::LogIngest;
 use super::ingest::writer::{LogWriteLoop, RunLabeler};
 use super::live_settings::LiveLogSettings;
@@ -38,7 +38,7 @@ pub(crate) fn start(
     writer: LogWriter,
     maintenance: LogMaintenance,
     labeler: Option<RunLabeler>,
-    scopes: ReaderScopeWatcher,
+    scopes: ScopeWatcher,
 ) -> Result<(), BrokerError> {
     analysis::start(parts, services)?;
     deletions::start(parts, services.queries.clone(), Arc::clone(&services.stream_owners))?;
@@ -83,7 +83,7 @@ fn write(
     ingest: &LogIngest,
     requests: &CompactionRequests,
     settings: &LiveLogSettings,
-    ReaderScopeWatcher(mut changed_scopes): ReaderScopeWatcher,
+    ScopeWatcher(mut changed_scopes): ScopeWatcher,
 ) {
     let mut unannounced_bytes = 0;
     while !ingest.is_stopped() {
@@ -92,7 +92,7 @@ fn write(
 
         writer.set_settings(&settings.current());
         if let Some(scopes) = changed_scopes() {
-            writer.reader_scopes = scopes;
+            writer.scopes = scopes;
         }
         let is_backlogged = writer.is_backlogged();
         let written_bytes = if is_backlogged { 0 } else { writer.write_group(wall_ns()) };

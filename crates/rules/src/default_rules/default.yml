@@ -1228,9 +1228,10 @@ groups:
       - alert: OomKills
         # MemoryExhausted covers hosts with an agent. One kill of a container at its own limit is routine.
         # The journal and a file may have the same kills, so each is counted by itself.
+        # Any label but service_name can be demoted to metadata, which a selector would not see.
         expr: |-
           max by (instance, host) (sum by (instance, host, input, service_name) (count_over_time({service_name=~"kernel|kern|messages"} |= "Memory cgroup out of memory: Killed process" [30m]))) >= 5
-          or sum by (instance, host) (count_over_time({service_name="kernel", input="syslog"} |= "Out of memory: Killed process" [30m]))
+          or sum by (instance, host) (count_over_time({service_name="kernel"} |= "Out of memory: Killed process" | input="syslog" [30m]))
         labels: {severity: warning}
         annotations:
           summary: 'The kernel of {{ or $labels.host $labels.instance }} is killing processes for lack of memory'

@@ -98,6 +98,8 @@ fn metadata_cannot_give_a_line_a_label_outside_the_writers_scope() {
 
     let refusal = push(json!({ "service_name": "kernel" }), "bank");
     assert!(refusal.text.contains("the metadata `team`"), "{}", refusal.text);
+    let refusal = push(json!({ "service_name": "kernel", "strobe_demoted": "host" }), "shop");
+    assert!(refusal.text.contains("only brokers"), "{}", refusal.text);
     assert_eq!(push(json!({ "service_name": "kernel" }), "shop").status, 204);
     assert_eq!(push(json!({ "service_name": "kernel", "team": "shop" }), "bank").status, 204);
 }
