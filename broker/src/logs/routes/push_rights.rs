@@ -35,7 +35,9 @@ pub(super) fn violation(
 
     let fields = entries.iter().flat_map(|entry| entry.metadata.fields());
     let forbidden = fields.filter(|field| open_names.contains(&field.name)).find(|field| {
-        !scope.allows(|name| value_of(labels, name).or((name == field.name).then_some(field.value)))
+        !scope.allows(|name| {
+            value_of(labels, name).or_else(|| (name == field.name).then_some(field.value))
+        })
     })?;
     Some(format!("the metadata `{}` of an entry does not match {scope}", forbidden.name))
 }

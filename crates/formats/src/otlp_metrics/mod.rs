@@ -371,19 +371,7 @@ impl ResourceReader<'_> {
         let attributes = point.attributes(head.kind.attributes_number)?;
         let instrument = hash_pairs(head.hash, &attributes);
         let mut labels = self.policy.translation.labels_of(attributes)?;
-        let fault = match self.policy.times.fault(at_ms) {
-            Some(reason) => Some(format!("its time is {}", reason.explain(self.policy.times))),
-            None if head.name.is_empty() => {
-                Some("its name has no ASCII letter or digit".to_owned())
-            }
-            None if !matches!(head.temporality, DELTA | CUMULATIVE) => {
-                Some("its aggregationTemporality is neither delta nor cumulative".to_owned())
-            }
-            None => labels
-                .contains_key(PART_LABEL)
-                .then(|| format!("the label {PART_LABEL} is reserved")),
-        };
-        fault.map_or(Ok(()), |why| Err(PushError::Malformed(why)))?;
+        self.check_head(head, &labels, at_ms)?;
 
         let mut values = (head.kind.read)(point)?;
         if point.integer(head.kind.flags_number, "flags")? & NO_RECORDED_VALUE != 0 {
@@ -448,6 +436,28 @@ impl ResourceReader<'_> {
         });
         let out = if is_delta { &mut self.out.deltas } else { &mut self.out.cumulative };
         Ok(add_point(out, labels, values, start, at_ms)?)
+    }
+
+    /// Rejects a point for its time, its metric or a reserved label.
+    fn check_head(
+        &self,
+        head: &MetricHead<'_>,
+        labels: &BTreeMap<String, String>,
+        at_ms: i64,
+    ) -> Result<(), PushError> {
+        let fault = match self.policy.times.fault(at_ms) {
+            Some(reason) => Some(format!("its time is {}", reason.explain(self.policy.times))),
+            None if head.name.is_empty() => {
+                Some("its name has no ASCII letter or digit".to_owned())
+            }
+            None if !matches!(head.temporality, DELTA | CUMULATIVE) => {
+                Some("its aggregationTemporality is neither delta nor cumulative".to_owned())
+            }
+            None => labels
+                .contains_key(PART_LABEL)
+                .then(|| format!("the label {PART_LABEL} is reserved")),
+        };
+        fault.map_or(Ok(()), |why| Err(PushError::Malformed(why)))
     }
 
     /// Returns the `instance` that a process without one needs.

@@ -105,18 +105,44 @@ impl<A: LineAggregate> ClassFeed<'_, A> {
         if !self.table.seek(chunk.time_ns) {
             return Ok(());
         }
-        for &class in &self.lines.classes[chunk.rows.clone()] {
-            let Some(count) = self.row_counts.get_mut(class as usize) else { continue };
-            if *count == 0 {
-                self.counted.push(class);
-            }
-            *count += 1;
+        let classes = &self.lines.classes[chunk.rows.clone()];
+        if self.lines.class_count() < FEW_CLASSES && classes.len() > FEW_CLASSES {
+            self.count_few_classes(classes);
+        } else {
+            self.count_classes(classes);
         }
         while let Some(class) = self.counted.pop() {
             let count = std::mem::take(&mut self.row_counts[class as usize]) * chunk.lines_per_row;
             self.add(&chunk.stream, class, AlikeLines { count, measure: None, key: NO_KEY })?;
         }
         Ok(())
+    }
+
+    fn count_classes(&mut self, classes: &[u32]) {
+        for &class in classes {
+            let Some(count) = self.row_counts.get_mut(class as usize) else { continue };
+            if *count == 0 {
+                self.counted.push(class);
+            }
+            *count += 1;
+        }
+    }
+
+    /// Neighbours often have one class, and with a single counter each would wait for the previous one's sum.
+    fn count_few_classes(&mut self, classes: &[u32]) {
+        // An unselected row falls into the last place, which is no class.
+        let mut counters = [[0_u32; COUNTERS_PER_CLASS]; FEW_CLASSES];
+        let (groups, rest) = classes.as_chunks::<COUNTERS_PER_CLASS>();
+        for group in groups {
+            for (lane, &class) in group.iter().enumerate() {
+                counters[class as usize % FEW_CLASSES][lane] += 1;
+            }
+        }
+        for ((class, count), lanes) in (0..).zip(&mut self.row_counts).zip(counters) {
+            *count = lanes.iter().sum::<u32>().into();
+            self.counted.extend((*count > 0).then_some(class));
+        }
+        self.count_classes(rest);
     }
 
     fn add_rows(&mut self, chunk: &ClassedChunk) -> Result<(), LogQueryError> {
@@ -169,4 +195,7 @@ impl<A: LineAggregate> ClassFeed<'_, A> {
     }
 }
 
+const FEW_CLASSES: usize = 64;
+const COUNTERS_PER_CLASS: usize = 4;
+const _: () = assert!(LineClasses::UNSELECTED as usize % FEW_CLASSES == FEW_CLASSES - 1);
 const NO_KEY: EntryKey = EntryKey { time_ns: 0, source: LogSourceId(0), end: 0 };

@@ -149,9 +149,9 @@ const WORDS_SHARE_DIVISOR: usize = 10;
 const IDS_SHARE_DIVISOR: usize = 6;
 /// For the filters of numbers together with the layouts.
 const NUMBERS_SHARE_DIVISOR: usize = 10;
-const NAMES_SHARE_DIVISOR: usize = 25;
-/// A key that is absent then passes one time in 16.
-const NAME_BITS_PER_KEY: usize = 6;
+const NAMES_SHARE_DIVISOR: usize = 14;
+/// A key that is absent then passes one time in 23.
+const NAME_BITS_PER_KEY: usize = 7;
 /// Most numbers have one key, which then passes one time in 4.
 const NUMBER_BITS_PER_KEY_MIN: usize = 3;
 /// A filter of words or ids may always take this part of the lines' size, or [`BYTES_MIN`].

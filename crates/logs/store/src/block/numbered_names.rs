@@ -11,6 +11,7 @@
 #![deny(clippy::indexing_slicing)]
 
 use super::numbers::{WINDOW_BYTES, byte_mask};
+use crate::bloom::mix;
 use foldhash::HashSet;
 
 /// Adds the keys of a text.
@@ -47,7 +48,9 @@ fn key_at(text: &[u8], start: usize) -> Option<u64> {
     }
     // The ends of hex ids would fill the filter.
     let is_hex = name.iter().all(|&byte| byte.is_ascii_hexdigit() || byte == b'-');
-    (!is_hex).then(|| name.iter().chain(digits).fold(0, |key, &byte| key << 8 | u64::from(byte)))
+    let bytes = name.iter().chain(digits).fold(0, |key, &byte| key << 8 | u64::from(byte));
+    // In a filter, keys that differ by 1 or 2 share bits.
+    (!is_hex).then(|| mix(bytes))
 }
 
 #[inline]
@@ -74,7 +77,7 @@ mod tests {
     #[test]
     fn the_keys_are_stable() {
         let keys = keys_of("/api/cart/77 web-1234 db-1 user12345 user4x dead-42 took 17");
-        assert_eq!(keys, HashSet::from_iter([0x6172_742f_3737, 0x7765_622d_3132_3334]));
+        assert_eq!(keys, HashSet::from_iter([0x6172_742f_3737, 0x7765_622d_3132_3334].map(mix)));
     }
 
     proptest! {

@@ -4,6 +4,7 @@
 
 use strobe_wire::logs::varint;
 
+use super::numbers::{WINDOW_BYTES, byte_mask};
 use super::section::{SectionReader, SectionWriter};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -39,10 +40,10 @@ impl IntegerPacking {
     pub(super) fn write(self, writer: &mut SectionWriter, values: &[u64], level: i32) {
         match self {
             Self::Inline => values.iter().for_each(|&value| varint::put(&mut writer.inline, value)),
-            Self::Varints => writer.put_frame(&varints(values), level),
+            Self::Varints => writer.put_integer_frame(&varints(values), level),
             Self::Buckets => {
                 varint::put_bytes(&mut writer.tail, &low_bits(values));
-                writer.put_frame(&buckets(values), level);
+                writer.put_integer_frame(&buckets(values), level);
             }
         }
     }
@@ -111,6 +112,16 @@ pub(super) fn estimate_size(values: impl Iterator<Item = u64>) -> usize {
     sixteenths.sum::<usize>() / 128
 }
 
+/// Returns about how many bytes Huffman coding alone would make of some.
+pub(super) fn entropy_bytes(bytes: &[u8]) -> usize {
+    let mut counts = [0_usize; 256];
+    for &byte in bytes {
+        counts.get_mut(usize::from(byte)).into_iter().for_each(|count| *count += 1);
+    }
+    let total = log2_sixteenths(bytes.len());
+    counts.iter().map(|&count| count * (total - log2_sixteenths(count))).sum::<usize>() / 128
+}
+
 /// So many values stand for a longer sequence.
 const TRIAL_COUNT: usize = 2048;
 
@@ -137,20 +148,41 @@ fn read_varints(input: &mut &[u8], count: usize, out: &mut Vec<u64>) -> Option<(
     }
     let start = out.len();
     out.resize(start + count, 0);
-    let mut rest = *input;
-    for value in out.get_mut(start..)? {
-        // Lengths of 1 and 2 bytes alternate unpredictably, so they share a path without a branch.
-        *value = match *rest {
-            [first, second, ..] if first & second < 0x80 => {
-                let more = first >> 7;
-                rest = rest.get(1 + usize::from(more)..)?;
-                u64::from(first & 0x7f) | u64::from(second * more) << 7
-            }
-            _ => varint::take(&mut rest)?,
-        };
+    let mut values = out.get_mut(start..)?;
+    while !values.is_empty() {
+        let is_short = input.iter().take(3).any(|&byte| byte < 0x80);
+        let mut taken = if is_short { read_short_varints(input, values) } else { 0 };
+        if taken == 0 {
+            *values.first_mut()? = varint::take(input)?;
+            taken = 1;
+        }
+        values = values.get_mut(taken..)?;
     }
-    *input = rest;
     Some(())
+}
+
+/// Reads the varints of up to 3 bytes at the start of one window, and returns how many.
+///
+/// Their lengths alternate unpredictably. With a mask of all their ends, no read has to wait for the one before it.
+#[inline]
+fn read_short_varints(input: &mut &[u8], values: &mut [u64]) -> usize {
+    let Some(window) = input.first_chunk::<{ WINDOW_BYTES + 3 }>() else { return 0 };
+    let mut ends = byte_mask(window, |byte| byte < 0x80);
+    let mut start = 0;
+    let mut taken = 0;
+    for value in values {
+        let length = ends.trailing_zeros() as usize + 1 - start;
+        let bytes = window.get(start..).and_then(<[u8]>::first_chunk);
+        let Some(bytes) = bytes.filter(|_| ends != 0 && length <= 3) else { break };
+
+        let word = u32::from_le_bytes(*bytes) & ((1 << (8 * length)) - 1);
+        *value = (word & 0x7f | word >> 1 & 0x3f80 | word >> 2 & 0x1f_c000).into();
+        ends &= ends - 1;
+        start += length;
+        taken += 1;
+    }
+    *input = input.get(start..).unwrap_or_default();
+    taken
 }
 
 fn buckets(values: &[u64]) -> Vec<u8> {

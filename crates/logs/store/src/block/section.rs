@@ -9,12 +9,14 @@
 
 #![deny(clippy::indexing_slicing)]
 
-use std::fmt;
+use std::{fmt, io};
 
 use strobe_wire::logs::varint;
 use zstd::bulk::{Compressor, Decompressor};
+use zstd::zstd_safe::CParameter;
 
 use super::limits::{BLOCK_RAW_BYTES_MAX, SECTION_INTEGERS_MAX};
+use super::packing::entropy_bytes;
 
 /// Writes sections, one after the other.
 #[derive(Default)]
@@ -22,6 +24,8 @@ pub(super) struct SectionWriter {
     pub inline: Vec<u8>,
     pub tail: Vec<u8>,
     zstd: Compressor<'static>,
+    /// Looks for hardly any matches.
+    huffman: Option<Compressor<'static>>,
     compressed: Vec<u8>,
 }
 
@@ -45,6 +49,39 @@ pub(super) struct SectionReader<'a> {
 impl SectionWriter {
     pub(super) fn put_frame(&mut self, bytes: &[u8], level: i32) {
         self.put_frame_within(bytes, level, usize::MAX);
+    }
+
+    /// Appends a frame of packed integers. In noise, zstd finds many short matches, which save nothing and take several
+    /// times as long to decode as literals.
+    pub(super) fn put_integer_frame(&mut self, bytes: &[u8], level: i32) {
+        let start = self.tail.len();
+        self.put_frame(bytes, level);
+        let size = self.tail.len() - start;
+        let size_max = size + size / LITERALS_GROWTH_DIVISOR;
+        if bytes.len() < LITERALS_BYTES_MIN || entropy_bytes(bytes) > size_max {
+            return;
+        }
+
+        // If this fails, the frame above is as valid.
+        let literals = self.compress_as_literals(bytes).ok();
+        if let Some(literals) = literals.filter(|frame| frame.len() < size_max.min(bytes.len())) {
+            self.tail.truncate(start);
+            varint::put(&mut self.tail, bytes.len() as u64);
+            varint::put_bytes(&mut self.tail, &literals);
+        }
+    }
+
+    fn compress_as_literals(&mut self, bytes: &[u8]) -> io::Result<Vec<u8>> {
+        let huffman = match &mut self.huffman {
+            Some(huffman) => huffman,
+            empty => {
+                let mut huffman = Compressor::new(1)?;
+                huffman.set_parameter(CParameter::MinMatch(7))?;
+                huffman.set_parameter(CParameter::HashLog(6))?;
+                empty.insert(huffman)
+            }
+        };
+        huffman.compress(bytes)
     }
 
     /// Appends a frame, unless it needs more than `bytes_max`. Compression stops as soon as that is clear.
@@ -160,3 +197,8 @@ fn take_frame(
     }
     (out.len() == raw_bytes).then_some(())
 }
+
+/// A shorter frame is decoded in no time either way.
+const LITERALS_BYTES_MIN: usize = 2048;
+/// A frame may grow by this part to be decoded sooner.
+const LITERALS_GROWTH_DIVISOR: usize = 16;

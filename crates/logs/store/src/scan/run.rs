@@ -75,7 +75,7 @@ impl ScanRun<'_> {
         while queue.bound(window).is_some() {
             let mut batch = Vec::new();
             let mut unread = Vec::new();
-            for unit in self.take_batch(&mut queue, window)? {
+            for unit in self.take_batch(&mut queue, window, CLASSES_BATCH_BYTES_MAX)? {
                 match queue
                     .has_only_lines(&unit)
                     .then(|| unit.count_from_index(request, &window.time_ns))
@@ -152,7 +152,7 @@ impl ScanRun<'_> {
     ) -> Result<Vec<DecodedUnit>, LogStoreError> {
         let ScanRequest { filter, content, order, is_cancelled, .. } = *self.request;
         let query = EntryQuery { window, filter, content };
-        let units = self.take_batch(queue, window)?;
+        let units = self.take_batch(queue, window, BATCH_BYTES_MAX)?;
         Ok(self.read_units(&units, |mut loaded| {
             let mut decoded = match &filter.field_filter {
                 Some(fields) => loaded.decode_selected(query, &**fields, is_cancelled)?,
@@ -169,6 +169,7 @@ impl ScanRun<'_> {
         &mut self,
         queue: &mut UnitQueue<'_>,
         window: &ScanWindow,
+        bytes_max: u64,
     ) -> Result<Vec<ScanUnit>, LogStoreError> {
         let is_ordered = self.request.order != ScanOrder::Any;
         let units_max = if is_ordered { self.summary.blocks / 2 } else { u64::MAX };
@@ -191,7 +192,7 @@ impl ScanRun<'_> {
 
             // A batch takes as long as its busiest thread, so all get the same number of units.
             let is_full = units.len() as u64 >= units_max.min(BATCH_UNITS_MAX)
-                || raw_bytes >= BATCH_BYTES_MAX.min(memory_share(128) as u64);
+                || raw_bytes >= bytes_max.min(memory_share(128) as u64);
             let is_even = units_max == 0 || units.len().is_multiple_of(ScanThreads::count_max());
             if units.is_empty() || is_full && is_even {
                 break;
@@ -245,5 +246,7 @@ fn memory_share(divisor: u64) -> usize {
 const FIRST_PASS_ROWS: usize = 2048;
 const BATCH_UNITS_MAX: u64 = 64;
 const BATCH_BYTES_MAX: u64 = 16 << 20;
+/// The class of a line is far smaller than the line, and each batch starts its threads anew.
+const CLASSES_BATCH_BYTES_MAX: u64 = 64 << 20;
 /// Less than this is read sooner than a thread is started.
 const PARALLEL_BYTES_MIN: u64 = 1 << 20;

@@ -150,12 +150,12 @@ impl BlockClassifier {
         let ranges =
             entries.chunks(query.chunks).filter(|chunk| chunk.is_selected).map(|chunk| chunk.rows);
         let selected = &ranges.reduce(|earlier, later| earlier.start..later.end).unwrap_or(0..0);
-        let are_signed = signatures
-            .compute(
-                SignatureSource { rows, selected, shapes, columns, fields },
-                &mut lines.measures,
-            )
-            .is_some();
+        let are_templates_enough = query.time_ns.is_none()
+            && rows.table.only_metadata().is_some()
+            && shapes.shapes.iter().all(|shape| shape.distinctions.is_empty());
+        let source = SignatureSource { rows, selected, shapes, columns, fields };
+        let are_signed =
+            !are_templates_enough && signatures.compute(source, &mut lines.measures).is_some();
         let reader = RowReader {
             columns,
             strings: &templates.strings,
@@ -176,7 +176,9 @@ impl BlockClassifier {
             reduced: ReducedLine::default(),
             whole_rows: Vec::new(),
         };
-        if are_signed {
+        if are_templates_enough {
+            classifier.by_templates()?;
+        } else if are_signed {
             classifier.by_signatures(signatures)?;
         } else {
             classifier.one_by_one()?;
@@ -186,6 +188,28 @@ impl BlockClassifier {
 }
 
 impl RowClassifier<'_> {
+    /// Classifies rows whose class depends on nothing but the template of their text.
+    fn by_templates(&mut self) -> Option<()> {
+        let mut known: Vec<Option<u32>> = vec![None; self.rows.table.templates.len()];
+        let mut classes = std::mem::take(&mut self.lines.classes);
+        for chunk in self.entries.chunks(self.query.chunks).filter(|chunk| chunk.is_selected) {
+            let templates = self.rows.of_texts.get(chunk.rows.clone())?;
+            let rows = classes.get_mut(chunk.rows.clone())?.iter_mut().zip(templates);
+            for (row, (class, &template)) in chunk.rows.zip(rows) {
+                let slot = known.get_mut(usize::try_from(template).ok()?)?;
+                if let Some(of_template) = *slot {
+                    *class = of_template;
+                    continue;
+                }
+                *class = self.class_of(row)?;
+                // A row that has to be built whole is a class of its own.
+                *slot = (self.whole_rows.last() != Some(&row)).then_some(*class);
+            }
+        }
+        self.lines.classes = classes;
+        Some(())
+    }
+
     fn by_signatures(&mut self, signatures: &RowSignatures) -> Option<()> {
         let mut cache = SignatureCache::new();
         let mut classes = std::mem::take(&mut self.lines.classes);
