@@ -11,7 +11,7 @@ use crate::metrics::write_service::WriteService;
 use crate::metrics::writer::{WriteCommand, WriterInput};
 use crate::operations::health_service::HealthService;
 use crate::operations::settings_applier::SettingsApplier;
-use crate::peers::{LETTERS_MAX, PeerClient, PeerRequest};
+use crate::peers::{LETTERS_MAX, LOG_QUERY_PATH, PATH, PeerClient, PeerRequest};
 use crate::sessions::{AnsweredLogBatch, IncomingRequest, LogRelay, SessionServer};
 use crate::storage::copy_gate::CopyGate;
 use crate::system::clock::{CLOCK_STEP_MS_MIN, monotonic, sleep_until, wall_ms, wall_s};
@@ -27,6 +27,7 @@ use strobe_store::Store;
 use strobe_store::redis::{ConfirmedPosition, ShardEpochs};
 use strobe_wire::helper_threads::HelperThreads;
 use strobe_wire::link::{LinkSocket, OffloadMode, SocketConfig, SocketProgress};
+use strobe_wire::message::ApiRequest;
 
 /// The bound UDP socket, with the poll that watches it.
 pub(crate) struct NetworkSocket {
@@ -211,7 +212,7 @@ impl NetworkLoop {
         for request in self.peer_requests.try_iter().take(LETTERS_MAX) {
             match request {
                 PeerRequest::Ask { to, ticket, request } => {
-                    urgency = TurnUrgency::Exchange;
+                    urgency = urgency.max(urgency_among_brokers(&request));
                     self.sessions.question(to, ticket, request);
                 }
                 PeerRequest::Forget(ticket) => self.sessions.forget_question(ticket),
@@ -308,8 +309,14 @@ fn urgency_of(request: &IncomingRequest) -> TurnUrgency {
         IncomingRequest::Api(_, request, _) if request.body.len() <= QUESTION_BYTES_MAX => {
             TurnUrgency::Question
         }
-        IncomingRequest::Api(..) | IncomingRequest::Peer(..) => TurnUrgency::Exchange,
+        IncomingRequest::Api(..) => TurnUrgency::Exchange,
+        IncomingRequest::Peer(_, request, _) => urgency_among_brokers(request),
     }
+}
+
+fn urgency_among_brokers(request: &ApiRequest) -> TurnUrgency {
+    let is_query = [PATH, LOG_QUERY_PATH].contains(&request.path.as_str());
+    if is_query { TurnUrgency::Question } else { TurnUrgency::Exchange }
 }
 
 fn send_to_writer(commands: &SyncSender<WriterInput>, command: WriteCommand) {

@@ -27,7 +27,7 @@ pub(super) enum TurnUrgency {
     Routine,
     /// A request or an answer is on its way.
     Exchange,
-    /// A dashboard has asked for something.
+    /// A dashboard has asked for something, or brokers are answering a query.
     Question,
 }
 
