@@ -8,8 +8,8 @@ import { load } from "./load.mjs";
 import { RECIPE, startNginx } from "./nginx-kit.mjs";
 import { startSeparateDashboard, startStrobe, until } from "./strobe-kit.mjs";
 
-/** What Chromium logs of requests that fail. */
-const FAILED_REQUEST = /WebSocket|ERR_|status of 503/;
+/** What Chromium logs of requests that fail. One that is under way when the broker stops gets 502. */
+const FAILED_REQUEST = /WebSocket|ERR_|status of 50[23]/;
 const NO_BROKER = "broker is not connected";
 
 const { GROUPS } = await load("pages/host/chart-specs");
