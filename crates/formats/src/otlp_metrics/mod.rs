@@ -5,6 +5,7 @@
 mod collisions;
 mod names;
 mod points;
+mod series;
 mod spans;
 mod start_times;
 #[cfg(test)]
@@ -14,14 +15,14 @@ mod translation;
 use crate::log_push::PushError;
 use crate::log_push::json_object::JsonObject;
 use crate::log_push::otlp::message::OtlpMessage;
-use crate::native_histogram::STALE;
-use crate::native_histogram::{NativeHistogram, PART_LABEL, TimedHistogram};
+use crate::native_histogram::{PART_LABEL, STALE};
 use crate::protobuf::MessageFields;
 use crate::remote_write::builder::{ExpansionError, MessageBuilder};
-use crate::remote_write::{METRIC_NAME, RefusalReason, TimeBounds, WrittenLabel, WrittenSample};
+use crate::remote_write::{METRIC_NAME, RefusalReason, TimeBounds, WrittenSample};
 use collisions::{CollisionTable, PointTrace, SAME_TIME, hash_numbers, hash_texts};
 use names::unit_name;
-use points::{KINDS, NO_RECORDED_VALUE, PointKind, PointSample, PointValues};
+use points::{KINDS, NO_RECORDED_VALUE, PointKind, PointValues};
+use series::{add_point, borrowed, trace_of};
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, SERIES_LABELS_MAX};
@@ -583,74 +584,8 @@ impl From<ExpansionError> for PushError {
     }
 }
 
-/// Adds the series of a point. A delta has a `start`.
-fn add_point(
-    out: &mut MessageBuilder,
-    mut labels: BTreeMap<String, String>,
-    values: PointValues,
-    start: Option<WrittenSample>,
-    at_ms: i64,
-) -> Result<(), ExpansionError> {
-    match values {
-        PointValues::Histogram(histogram) => {
-            let start = start.map(|WrittenSample { at_ms, value }| TimedHistogram {
-                at_ms,
-                histogram: NativeHistogram { count: value, ..NativeHistogram::default() },
-            });
-            let rows =
-                Vec::from_iter(start.into_iter().chain([TimedHistogram { at_ms, histogram }]));
-            out.add_histograms(&borrowed(&labels), &rows)
-        }
-        // The series with a label of their own come last.
-        PointValues::Floats(samples) => {
-            let name = labels[METRIC_NAME].clone();
-            samples.into_iter().try_for_each(|PointSample { suffix, label, value }| {
-                labels.insert(METRIC_NAME.to_owned(), name.clone() + suffix);
-                labels.extend(label.map(|(name, bound)| (name.to_owned(), bound_text(bound))));
-                out.add(
-                    &borrowed(&labels),
-                    &Vec::from_iter(start.into_iter().chain([WrittenSample { at_ms, value }])),
-                )
-            })
-        }
-    }
-}
-
-fn trace_of(
-    labels: &BTreeMap<String, String>,
-    values: &PointValues,
-    instrument: u64,
-    at_ms: i64,
-    is_delta: bool,
-) -> PointTrace {
-    let (first_suffix, bounds, values) = match values {
-        PointValues::Histogram(histogram) => {
-            (PART_LABEL, 0, hash_numbers(0, histogram.parts().map(|it| it.value().to_bits())))
-        }
-        PointValues::Floats(samples) => (
-            samples.first().map_or("", |first| first.suffix),
-            hash_numbers(0, samples.iter().filter_map(|it| Some(it.label?.1.to_bits()))),
-            hash_numbers(0, samples.iter().map(|it| it.value.to_bits())),
-        ),
-    };
-
-    // A gauge `x_count` collides with a histogram `x`.
-    let others =
-        labels.iter().filter(|(name, _)| *name != METRIC_NAME).flat_map(<[&String; 2]>::from);
-    let series = hash_texts(0, others.chain([&(labels[METRIC_NAME].clone() + first_suffix)]));
-    PointTrace { series, instrument, at_ms, values, delta_bounds: is_delta.then_some(bounds) }
-}
-
 fn hash_pairs(seed: u64, pairs: &BTreeMap<String, String>) -> u64 {
     hash_texts(seed, pairs.iter().flat_map(<[&String; 2]>::from))
-}
-
-fn borrowed(labels: &BTreeMap<String, String>) -> Vec<WrittenLabel<'_>> {
-    labels.iter().map(|(name, value)| WrittenLabel { name, value }).collect()
-}
-
-fn bound_text(bound: f64) -> String {
-    if bound.is_infinite() { format!("{bound:+}").replace('i', "I") } else { bound.to_string() }
 }
 
 const REMOVED_KINDS: [(u64, &str); 3] = [(4, "intGauge"), (6, "intSum"), (8, "intHistogram")];

@@ -1,5 +1,7 @@
 //! Rules over logs: their language, their kinds, their lines, and what they do with late and missing ones.
 
+mod owners;
+
 use super::*;
 use crate::alert::{ReportedAlert, RuleOrigin};
 use crate::default_rules::default_rule_file;
@@ -16,7 +18,6 @@ use crate::unit_test::logs::InputLogStore;
 use expect_test::expect;
 use std::fmt::Write;
 use std::sync::Arc;
-use strobe_promql::{LabelScope, SeriesOwners};
 use strobe_store::TimeRange;
 use strobe_wire::logs::LogEntry;
 
@@ -234,48 +235,6 @@ fn a_keyword_rule_counts_each_line_once_for_one_window_however_late_it_arrives()
         timely: 10..=69
     "#]]
     .assert_eq(&firing.iter().map(span).collect::<String>());
-}
-
-#[test]
-fn the_lines_of_a_limited_writer_make_alerts_and_excerpts_of_their_own() {
-    let rule = rule_of("keyword: {contains: panic, within: 1m, by: instance}");
-    let scopes = [r#"team="shop", env=~"prod|test""#, r#"zone!="bank""#];
-    let owners = SeriesOwners::new(scopes.map(|scope| LabelScope::parse(scope).unwrap()));
-    let mut store = empty_store();
-    let mut watch = KeywordWatch::default();
-    watch.set_owners(owners.clone());
-    watch.evaluate(&rule, &store.engine(START_MS), START_MS).unwrap();
-
-    // The late lines are counted on arrival, and the timely ones by a scan.
-    for after_ms in [500, -20 * MINUTE_MS] {
-        for (labels, text) in [
-            (r#"zone="bank",team="pay""#, "panic of pay"),
-            (r#"zone="bank",team="shop",env="dev""#, "panic of dev"),
-            (r#"zone="bank",team="shop",env="prod""#, "panic of shop"),
-            (r#"team="pay""#, "panic outside the bank"),
-        ] {
-            let stream = format!(r#"{{service_name="s",instance="db",{labels}}}"#);
-            log(&mut store, &stream, after_ms, text.as_bytes());
-        }
-    }
-
-    let at_ms = START_MS + 1_000;
-    let engine = store.engine(at_ms);
-    let mut all = String::new();
-    for sample in watch.evaluate(&rule, &engine, at_ms).unwrap().samples {
-        let series = sample.labels.iter().collect();
-        let origin = RuleOrigin { series, active_ms: at_ms, ..RuleOrigin::default() };
-        let excerpt = LogExcerpt::of_owned(&rule, &origin, &engine, 9, &owners).unwrap();
-        let texts: std::collections::BTreeSet<_> =
-            excerpt.lines.iter().map(|line| &line.text).collect();
-        writeln!(all, "{} {} {texts:?}", sample.labels, sample.value).unwrap();
-    }
-    expect![[r#"
-        {env="prod", instance="db", team="shop", zone="bank"} 2 {"panic of shop"}
-        {instance="db"} 2 {"panic of dev", "panic of pay", "panic outside the bank"}
-        {instance="db", zone="bank"} 4 {"panic of dev", "panic of pay"}
-    "#]]
-    .assert_eq(&all);
 }
 
 /// Has no lines, or one series.

@@ -67,7 +67,7 @@ pub(super) fn measure(
         },
     )?;
 
-    // These stay in the head and in plain blocks, until queries make their compaction worth while.
+    // Nobody asks for these to be compacted.
     let hour = FieldWorkload::generate(lines / 20, last_hour_ns..last_hour_ns + HOUR_NS)?;
     comparison.table.add("recent_entries", "recent lines").strobe(hour.events.len() as f64);
     comparison.strobe.push(&hour.requests)?;

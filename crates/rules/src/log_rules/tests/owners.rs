@@ -1,0 +1,46 @@
+//! Log rules beside limited writers.
+
+use super::*;
+use strobe_promql::{LabelScope, SeriesOwners};
+
+#[test]
+fn the_lines_of_a_limited_writer_make_alerts_and_excerpts_of_their_own() {
+    let rule = rule_of("keyword: {contains: panic, within: 1m, by: instance}");
+    let scopes = [r#"team="shop", env=~"prod|test""#, r#"zone!="bank""#];
+    let owners = SeriesOwners::new(scopes.map(|scope| LabelScope::parse(scope).unwrap()));
+    let mut store = empty_store();
+    let mut watch = KeywordWatch::default();
+    watch.set_owners(owners.clone());
+    watch.evaluate(&rule, &store.engine(START_MS), START_MS).unwrap();
+
+    // The late lines are counted on arrival, and the timely ones by a scan.
+    for after_ms in [500, -20 * MINUTE_MS] {
+        for (labels, text) in [
+            (r#"zone="bank",team="pay""#, "panic of pay"),
+            (r#"zone="bank",team="shop",env="dev""#, "panic of dev"),
+            (r#"zone="bank",team="shop",env="prod""#, "panic of shop"),
+            (r#"team="pay""#, "panic outside the bank"),
+        ] {
+            let stream = format!(r#"{{service_name="s",instance="db",{labels}}}"#);
+            log(&mut store, &stream, after_ms, text.as_bytes());
+        }
+    }
+
+    let at_ms = START_MS + 1_000;
+    let engine = store.engine(at_ms);
+    let mut all = String::new();
+    for sample in watch.evaluate(&rule, &engine, at_ms).unwrap().samples {
+        let series = sample.labels.iter().collect();
+        let origin = RuleOrigin { series, active_ms: at_ms, ..RuleOrigin::default() };
+        let excerpt = LogExcerpt::of_owned(&rule, &origin, &engine, 9, &owners).unwrap();
+        let texts: std::collections::BTreeSet<_> =
+            excerpt.lines.iter().map(|line| &line.text).collect();
+        writeln!(all, "{} {} {texts:?}", sample.labels, sample.value).unwrap();
+    }
+    expect![[r#"
+        {env="prod", instance="db", team="shop", zone="bank"} 2 {"panic of shop"}
+        {instance="db"} 2 {"panic of dev", "panic of pay", "panic outside the bank"}
+        {instance="db", zone="bank"} 4 {"panic of dev", "panic of pay"}
+    "#]]
+    .assert_eq(&all);
+}
