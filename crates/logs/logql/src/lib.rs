@@ -37,6 +37,7 @@ mod demotion;
 mod tests;
 
 pub use cluster::archive::LogArchive;
+pub use cluster::gather::GAP_WARNING;
 pub use cluster::transport::{LogPeers, PeerBroker, PeerMessage, PeerReply};
 pub use deletion::{DeleteRequest, DeletionList, DeletionOutcome};
 pub use engine::{LogEngine, Selection, is_log_query};

@@ -47,6 +47,12 @@ impl SeriesOwners {
         self.scopes.is_empty()
     }
 
+    /// Returns the writers' scopes.
+    #[must_use]
+    pub fn scopes(&self) -> &[LabelScope] {
+        &self.scopes
+    }
+
     /// Returns the labels that any of the scopes tests.
     #[must_use]
     pub fn tested_names(&self) -> &[String] {

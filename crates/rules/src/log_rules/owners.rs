@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use strobe_logql::syntax::ast::{
     Grouping, LabelFilterExpr, LogExpr, LogQlExpr, MetricExpr, Stage, VectorFunction,
 };
-use strobe_logql::{LogEngine, LogQueryLimits};
-use strobe_promql::{NAME, SeriesLabels, SeriesOwners};
+use strobe_logql::{GAP_WARNING, LogEngine, LogQueryLimits};
+use strobe_promql::{LabelScope, NAME, SeriesLabels, SeriesOwners};
 use strobe_store::{LabelMatcher, MatchOp};
 
 /// Like [`query_logs`], with separate series for each owner. It is for the default rules, which aggregate only with
@@ -34,7 +34,17 @@ pub(crate) fn query_logs_by_owner(
 
     // One writer's many series must not fail the query for all. Memory bounds them, and the rule cuts them to shares.
     let limits = LogQueryLimits { series_max: usize::MAX, ..engine.limits };
-    let answer = query_logs(&LogEngine { limits, ..*engine }, &expr.to_string(), at_ms)?;
+    let engine = &LogEngine { limits, ..*engine };
+    let mut answer = query_logs(engine, &expr.to_string(), at_ms)?;
+
+    // A partial answer holds the alerts of every owner, so only gaps that no limited writer could have sent count.
+    if answer.partial_reason.as_deref() == Some(GAP_WARNING) {
+        let exclusions = owners.scopes().iter().filter_map(|scope| scope_exclusions(scope).next());
+        extend_selectors(&mut expr, &Vec::from_iter(exclusions));
+        if let Ok(unowned) = query_logs(engine, &expr.to_string(), at_ms) {
+            answer.partial_reason = unowned.partial_reason;
+        }
+    }
 
     let takes_largest = parts_of(&expr).into_iter().any(|part| {
         matches!(part, MetricExpr::Aggregation(inner) if inner.function == VectorFunction::Max)
@@ -61,13 +71,35 @@ pub(super) fn without_foreign_lines(
 ) -> LogExpr {
     let mut narrowed = log.clone();
     for scope in owners.scopes_without(subject) {
-        // A line is outside a scope if it fails any of its matchers.
-        let tested = scope.matchers().iter().filter(|matcher| matcher.name != NAME);
-        let failures = tested.map(|matcher| LabelFilterExpr::Text(negated(matcher)));
+        // Gap markers pass every filter, and only a selector keeps them out. It cannot say "or".
+        let exclusions = Vec::from_iter(scope_exclusions(scope));
+        if let [only] = exclusions.as_slice() {
+            narrowed.matchers.push(only.clone());
+            continue;
+        }
+        let failures = exclusions.into_iter().map(LabelFilterExpr::Text);
         let outside = failures.reduce(|one, other| LabelFilterExpr::Or(one.into(), other.into()));
         narrowed.stages.extend(outside.map(Stage::LabelFilter));
     }
     narrowed
+}
+
+/// Returns matchers, any of which puts a stream outside a scope.
+fn scope_exclusions(scope: &LabelScope) -> impl Iterator<Item = LabelMatcher> {
+    scope.matchers().iter().filter(|matcher| matcher.name != NAME).map(negated)
+}
+
+fn extend_selectors(expr: &mut MetricExpr, matchers: &[LabelMatcher]) {
+    match expr {
+        MetricExpr::Number(_) | MetricExpr::Vector(_) => {}
+        MetricExpr::Range(range) => range.log.matchers.extend_from_slice(matchers),
+        MetricExpr::LabelReplace(replace) => extend_selectors(&mut replace.inner, matchers),
+        MetricExpr::Aggregation(aggregation) => extend_selectors(&mut aggregation.inner, matchers),
+        MetricExpr::Binary(binary) => {
+            extend_selectors(&mut binary.left, matchers);
+            extend_selectors(&mut binary.right, matchers);
+        }
+    }
 }
 
 /// Adds `names` to every aggregation, and notes those that any of them lacked.

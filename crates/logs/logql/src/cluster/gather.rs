@@ -312,5 +312,6 @@ impl<'a> QueryRun<'a> {
 /// Stands for the archive among the ids of brokers.
 const ARCHIVE: u64 = u64::MAX;
 const LOOKUP_MS_MAX: u64 = 3_000;
-const GAP_WARNING: &str = "some lines of the selected streams were lost before they were stored; \
+/// The warning of a query that has met a gap marker.
+pub const GAP_WARNING: &str = "some lines of the selected streams were lost before they were stored; \
                            to see the gap markers, add | strobe_gap=\"true\" to the stream selector";

@@ -44,3 +44,36 @@ fn the_lines_of_a_limited_writer_make_alerts_and_excerpts_of_their_own() {
     "#]]
     .assert_eq(&all);
 }
+
+#[test]
+fn only_a_gap_that_no_limited_writer_could_have_sent_holds_alerts_or_shows_in_excerpts() {
+    let rule = rule_of("keyword: {contains: panic, within: 1m, by: instance}");
+    for (scope, team, counts) in [
+        (r#"team="shop""#, "shop", false),
+        (r#"team="shop""#, "bank", true),
+        (r#"team!="bank""#, "shop", false),
+        (r#"team!="bank""#, "bank", true),
+    ] {
+        let owners = SeriesOwners::new([LabelScope::parse(scope).unwrap()]);
+        let mut store = empty_store();
+        log(&mut store, r#"{service_name="s",instance="db",team="bank"}"#, 100, b"panic");
+        let stream = format!(r#"{{service_name="s",instance="db",team="{team}"}}"#);
+        let mut gap = LogEntry::new(to_ns(START_MS + 200), b"lost");
+        gap.marks.is_gap = true;
+        let labels = strobe_logql::syntax::parse_labels(&stream).unwrap();
+        store.append(&labels, [gap].into_iter()).unwrap();
+
+        let at_ms = START_MS + 1_000;
+        let engine = store.engine(at_ms);
+        let mut watch = KeywordWatch::default();
+        watch.set_owners(owners.clone());
+        let answer = watch.evaluate(&rule, &engine, at_ms).unwrap();
+        assert_eq!(answer.partial_reason.is_some(), counts, "{scope}, {team}");
+
+        let series = answer.samples[0].labels.iter().collect();
+        let origin = RuleOrigin { series, active_ms: at_ms, ..RuleOrigin::default() };
+        let excerpt = LogExcerpt::of_owned(&rule, &origin, &engine, 9, &owners).unwrap();
+        assert_eq!(excerpt.lines.len(), 1, "{scope}, {team}");
+        assert_eq!(!excerpt.warnings.is_empty(), counts, "{scope}, {team}");
+    }
+}
