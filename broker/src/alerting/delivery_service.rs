@@ -13,8 +13,7 @@ use crate::metrics::query_service::QueryService;
 use crate::system::clock::wall_ms;
 use std::sync::{Arc, Mutex};
 use strobe_logql::{Direction, LabelEncoding, LogEngine, RangeQuery};
-use strobe_promql::CallerHandle;
-use strobe_promql::SeriesOwners;
+use strobe_promql::{CallerHandle, SeriesOwners};
 use strobe_rules::log_rules::is_logql_chart;
 use strobe_rules::message_template::{AnnotationAuthors, MessageLinks};
 use strobe_rules::notification::{

@@ -86,8 +86,8 @@ pub(super) fn with_lines(
     Some(copy)
 }
 
-/// Returns the alerts that get a link. Those that a limited writer may have caused take no places from the others, and the
-/// first of each come first, since the time for the search is limited.
+/// Returns the alerts that get a link. Each owner has its own limit, so that a limited writer cannot crowd out the others.
+/// Owners take turns in the result, because the search for lines may time out.
 fn linked_alerts<'a>(
     notification: &'a Notification,
     rule_set: &'a RuleSet,

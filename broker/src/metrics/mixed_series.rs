@@ -115,24 +115,33 @@ impl MixedPeriods {
         let mut jobs = BTreeSet::new();
         for selection in selections {
             let TimeRange { start_ms, end_ms } = selection.range;
-            let mut by_writer: BTreeMap<[&str; 2], Vec<&MixedPeriod>> = BTreeMap::new();
+            let mut by_scope: BTreeMap<&str, Vec<&MixedPeriod>> = BTreeMap::new();
             for period in &self.periods {
                 if period.from_ms <= end_ms
                     && start_ms <= period.to_ms
                     && !jobs.contains(&period.job)
                 {
-                    by_writer.entry([&period.scope, &period.instance]).or_default().push(period);
+                    by_scope.entry(&period.scope).or_default().push(period);
                 }
             }
-            for periods in by_writer.values() {
-                jobs.extend(selected_jobs(selection, periods, query)?);
+            for periods in by_scope.values_mut() {
+                for group in lookup_groups(periods) {
+                    jobs.extend(selected_jobs(selection, group, query)?);
+                }
             }
         }
         Ok(jobs.iter().take(WARNINGS_MAX).map(|job| warning(job)).collect())
     }
 }
 
-/// Returns the jobs of `periods`, which have one scope and one instance, that `selection` has series of.
+/// Divides the periods of one scope by instance. Every query pays a lookup for each group, so many instances stay together.
+fn lookup_groups<'a, 'p>(periods: &'a mut [&'p MixedPeriod]) -> Vec<&'a [&'p MixedPeriod]> {
+    periods.sort_by(|left, right| left.instance.cmp(&right.instance));
+    let groups: Vec<_> = periods.chunk_by(|left, right| left.instance == right.instance).collect();
+    if groups.len() <= LOOKUPS_PER_SCOPE_MAX { groups } else { vec![periods] }
+}
+
+/// Returns the jobs of `periods`, which have one scope, that `selection` has series of.
 fn selected_jobs(
     selection: &QuerySelection,
     periods: &[&MixedPeriod],
@@ -147,11 +156,10 @@ fn selected_jobs(
 
     let mut matchers =
         LabelScope::from_stored(&first.scope)?.narrow(&selection.matchers).into_owned();
-    matchers.push(LabelMatcher {
-        name: "instance".to_owned(),
-        op: MatchOp::Equal,
-        value: first.instance.clone(),
-    });
+    if periods.iter().all(|period| period.instance == first.instance) {
+        let value = first.instance.clone();
+        matchers.push(LabelMatcher { name: "instance".to_owned(), op: MatchOp::Equal, value });
+    }
 
     let question = LabelQuestion {
         values_of: Some("job".to_owned()),
@@ -179,3 +187,23 @@ const AHEAD_MS: i64 = 5 * 60_000;
 const RETRY_MS: u64 = 60_000;
 const PROPOSALS_PER_REQUEST_MAX: usize = 10;
 const WARNINGS_MAX: usize = 10;
+const LOOKUPS_PER_SCOPE_MAX: usize = 4;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_writer_with_many_instances_costs_a_query_one_lookup() {
+        for (instance_count, sizes) in [(1, vec![12]), (4, vec![3; 4]), (6, vec![12])] {
+            let period = |number: usize| MixedPeriod {
+                instance: (number % instance_count).to_string(),
+                ..MixedPeriod::default()
+            };
+            let all = Vec::from_iter((0..12).map(period));
+            let mut periods = Vec::from_iter(&all);
+            let groups = lookup_groups(&mut periods);
+            assert_eq!(Vec::from_iter(groups.iter().map(|group| group.len())), sizes);
+        }
+    }
+}
