@@ -9,7 +9,7 @@ use strobe_cluster::kinds::targets::TargetRecord;
 use strobe_promql::NAME;
 use strobe_store::RemoteSeries;
 use strobe_wire::message::Hello;
-use strobe_wire::schema::Labels;
+use strobe_wire::schema::{Labels, STALE};
 
 pub(super) type CheckLabels = BTreeMap<String, String>;
 /// The labels `instance` and `check`.
@@ -21,11 +21,14 @@ pub(super) struct CheckLabelTable {
     /// Every broker keeps these, for the case that it takes over from the only one that knew a host.
     of_hosts: BTreeMap<String, CheckLabels>,
     own: BTreeMap<CheckKey, CheckLabels>,
+    /// The labels that each series of a certificate was last stored with, by those that its probe gives it.
+    stored: BTreeMap<Labels, Labels>,
 }
 
 impl CheckLabelTable {
     pub(super) fn set_targets(&mut self, targets: &[TargetRecord], for_all: &[AnyCheck]) {
-        let mut before = std::mem::take(self).of_hosts;
+        let mut before = std::mem::take(&mut self.of_hosts);
+        self.own.clear();
         for target in targets.iter().filter(|target| target.retired_ms == 0) {
             for (label, check) in
                 checks_of(target, for_all).into_iter().filter(|(_, check)| !check.is_paused)
@@ -57,12 +60,31 @@ impl CheckLabelTable {
     }
 
     /// Adds the labels to the series of certificates. The others were released without them.
-    pub(super) fn add_to(&self, samples: &mut [RemoteSeries]) {
-        for RemoteSeries { labels, .. } in samples {
-            if matches!(labels.value(NAME), Some(SITE_EXPIRY | SITE_LIFETIME)) {
-                *labels = self.extended(labels.clone());
+    pub(super) fn add_to(&mut self, all: &mut Vec<RemoteSeries>) {
+        let mut ended = Vec::new();
+        for RemoteSeries { labels, samples } in all.iter_mut() {
+            let is_certificate = matches!(labels.value(NAME), Some(SITE_EXPIRY | SITE_LIFETIME));
+            let Some(&(at_ms, value)) = samples.last().filter(|_| is_certificate) else { continue };
+
+            let current = self.extended(labels.clone());
+            if value.to_bits() == STALE {
+                // A removed check has left the table by now.
+                *labels = self.stored.remove(labels).unwrap_or(current);
+                continue;
+            }
+
+            // A series with the old labels would keep its alert for the length of the look-back.
+            let before = self.stored.insert(std::mem::replace(labels, current), labels.clone());
+            if let Some(labels) = before.filter(|before| before != labels) {
+                ended.push(RemoteSeries { labels, samples: vec![(at_ms, f64::from_bits(STALE))] });
             }
         }
+        all.append(&mut ended);
+    }
+
+    /// Another broker runs the checks from now on.
+    pub(super) fn hand_over(&mut self) {
+        self.stored.clear();
     }
 
     fn extended(&self, series: Labels) -> Labels {

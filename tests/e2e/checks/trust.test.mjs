@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
+import { until } from "../../../viz/web/test/process-kit.mjs";
 import { startBroker, stopAll, temporaryDir } from "../prometheus3/support/servers.mjs";
 import { DAY_S, issue, issueChain, issueExpiredCrossSigned } from "./support/certificates.mjs";
 import { addCheck, CHECK_TIMING, checkOnce, credentialsFlag, isDown, isUp, untilListed } from "./support/checks.mjs";
@@ -111,6 +112,26 @@ describe("ServiceCertificateEnding", { concurrency: true }, () => {
       alerts.map((labels) => labels.team),
       ["shop"],
     );
+  });
+
+  test("has only the check's present labels, from its first result until it is removed", async () => {
+    const url = (await startSite(issueLeaf({ days: 2 }))).url();
+    const expiries = (host) => `strobe_check_certificate_expiry_timestamp_seconds{instance=~"${host}"}`;
+    const teams = async (promql) => (await viewer.query(promql)).map(({ metric }) => metric.team);
+
+    const hosts = ["quick-1", "quick-2", "quick-3", "quick-4"];
+    for (const host of hosts) {
+      await addCheck(strobe, host, url, { label: "team=shop" });
+      await untilListed(strobe, host);
+    }
+    assert.deepEqual(await teams(`${expiries("quick-.")}[1h]`), ["shop", "shop", "shop", "shop"]);
+
+    await addCheck(strobe, "quick-1", url, { label: "team=pay" });
+    await until("the new label is stored", async () => (await teams(expiries("quick-1"))).includes("pay"));
+    assert.deepEqual(await teams(expiries("quick-1")), ["pay"]);
+
+    await strobe.command("checks", "remove", url, "--host=quick-2");
+    await until("the removed check has ended", async () => (await teams(expiries("quick-2"))).length === 0);
   });
 });
 

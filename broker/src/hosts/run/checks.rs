@@ -139,6 +139,10 @@ impl CheckLoop {
 
             self.probes.start_due(self.now_ms());
             if let Some(mut samples) = self.probes.schedule.take_samples(self.now_ms()) {
+                // The first result of a new check may come before the labels are due to be read again.
+                if self.targets_mark.is_some() && self.labels_mark != self.targets_mark {
+                    self.follow_hosts(self.targets_mark);
+                }
                 self.labels.add_to(&mut samples);
                 self.perform(CheckAction::Store(samples));
             }
@@ -192,7 +196,10 @@ impl CheckLoop {
         self.load_targets(mark.filter(|_| !is_clustered || is_leader));
         self.probes.reload_credentials();
 
-        self.follow_hosts(mark);
+        let pause = if self.labels_mark == mark { LEARN_NAMES_EVERY } else { REFRESH_EVERY };
+        if self.followed_at.is_none_or(|at| at + pause <= monotonic()) {
+            self.follow_hosts(mark);
+        }
         self.dashboard_watch.turn(&self.job_service, is_leader, wall_ms());
         if self.targets_mark.is_some() {
             self.agent_addresses.turn(monotonic());
@@ -207,16 +214,12 @@ impl CheckLoop {
         self.refresh_at = monotonic() + if is_busy { REFRESH_EVERY } else { IDLE_REFRESH_EVERY };
     }
 
-    /// Learns the names and labels of the fleet's hosts. New checks get theirs within a second.
+    /// Learns the names and labels of the fleet's hosts.
     fn follow_hosts(&mut self, mark: Option<u128>) {
-        let is_changed = self.labels_mark != mark;
-        if self.followed_at.is_some_and(|at| {
-            monotonic() < at + if is_changed { REFRESH_EVERY } else { LEARN_NAMES_EVERY }
-        }) {
-            return;
-        }
         // After a failure the old mark stays, so this is tried again.
-        if is_changed && let Ok(targets) = self.plane.read(targets::targets) {
+        if self.labels_mark != mark
+            && let Ok(targets) = self.plane.read(targets::targets)
+        {
             self.labels_mark = mark;
             self.labels.set_targets(&targets, &self.for_all);
         }
@@ -245,6 +248,7 @@ impl CheckLoop {
             self.targets_mark = None;
             self.has_targets = false;
             self.probes.schedule.hand_over();
+            self.labels.hand_over();
             self.job_watch = JobWatch::default();
             self.info_series = StandingSeries::default();
             return self.checks.hand_over(self.now_ms());
