@@ -421,7 +421,7 @@ const TARGETS: &[TargetFigure] = &[
     },
     TargetFigure {
         what: "queries on log fields: CPU ÷ VictoriaLogs, geometric mean",
-        bar: "1.5",
+        bar: "1",
         aim: "0.5",
         file: "log-fields",
         pointer: "/fields_mean/strobe",

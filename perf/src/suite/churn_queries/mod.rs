@@ -24,7 +24,7 @@ pub struct ChurnQueryOptions {
     /// Days in which CronJobs run.
     #[arg(long, default_value_t = 90, value_parser = clap::value_parser!(i64).range(1..=360))]
     cron_days: i64,
-    /// How often each request is timed, after a first one.
+    /// How often each request is timed, after a first one. A cheap one is timed more often.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..))]
     turns: u8,
     /// Strobe's setups, comma-separated.
@@ -118,6 +118,11 @@ fn time_all(
         let ask = || system.time(&request.path).map_or(f64::NAN, |cost| cost.cpu_ms);
         let first_ms = ask();
         let mut repeated = Vec::from_iter((0..turns).map(|_| ask()));
+
+        // A few turns of a request that takes a fraction of a millisecond would mostly measure noise.
+        while repeated.len() < CHEAP_TURNS && repeated.iter().sum::<f64>() < CHEAP_TURNS_MS_MAX {
+            repeated.push(ask());
+        }
         repeated.sort_by(f64::total_cmp);
         RepeatedCost { first_ms, repeated_ms: repeated[repeated.len() / 2] }
     };
@@ -159,6 +164,8 @@ fn table(requests: &[DashboardRequest], costs: &[SystemCosts]) -> MarkdownTable 
     MarkdownTable { head: row("CPU ms (the first time)", &|system| system.name.to_owned()), rows }
 }
 
+const CHEAP_TURNS: usize = 41;
+const CHEAP_TURNS_MS_MAX: f64 = 200.0;
 /// Months arrive within seconds, and cutting them into blocks of 2 hours would take many minutes.
 const PROMETHEUS_FLAGS: [&str; 2] =
     ["--storage.tsdb.retention.time=1y", "--storage.tsdb.min-block-duration=18h"];

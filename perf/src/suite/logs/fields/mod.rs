@@ -53,7 +53,7 @@ pub(super) fn measure(
         &QuestionGroup {
             name: "fields",
             questions: questions::about_fields(&month),
-            mean_target: "≤ 1.5 (0.5)",
+            mean_target: "≤ 1 (0.5)",
             worst_target: "≤ 4 (1)",
         },
     )?;
