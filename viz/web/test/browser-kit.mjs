@@ -16,6 +16,8 @@ const DISABLED_FEATURES = [
   // Each new context would load the address bar's popups as web pages, which takes 2 s of CPU time.
   "WebUIOmniboxPopup",
   "WebUIOmniboxAimPopup",
+  // After a click, events such as `hashchange` would wait for the next frame, and the test's next step could overtake them.
+  "DeferRendererTasksAfterInput",
   // Our flag replaces Playwright's, so what matters of its list is repeated.
   "AimEnabled",
   "AvoidUnnecessaryBeforeUnloadCheckSync",

@@ -340,11 +340,13 @@ test("the Series page shows disk space, unless the broker does not offer it", as
     await checkAccessibility(page, ".disk-space");
 
     await metric.click();
-    await page.waitForURL(/till_old/);
+    // The URL changes before the page follows it, which would replace what is typed next.
+    const selector = page.getByLabel("Selector");
+    await until("the field has the new selector", async () => (await selector.inputValue()).includes("till_old"));
     const match = () => new URLSearchParams(page.url().split("?")[1]).get("match");
     assert.equal(match(), '{job="none", __name__="till_old"}');
 
-    await page.getByLabel("Selector").fill("{");
+    await selector.fill("{");
     await button(page, "Apply").click();
     await page.getByText("Cannot count the series.").waitFor();
     await metric.click();
