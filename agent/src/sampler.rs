@@ -190,7 +190,8 @@ impl Sampler {
     }
 
     fn count_refused(&mut self) {
-        let refused = self.refused().map(|(_, columns)| columns).sum();
+        let every_tick: u64 = self.every_tick.refused().map(|(_, columns)| columns).sum();
+        let refused = every_tick + self.slow.refused_count;
         if self.refused_warning_above < refused {
             // Warning again only when the number has doubled keeps the log short.
             self.refused_warning_above = refused.saturating_mul(2);

@@ -5,6 +5,7 @@ pub(crate) mod dbus;
 pub(crate) mod descriptors;
 pub(crate) mod device_stack;
 pub(crate) mod directory;
+pub(crate) mod epoll;
 pub(crate) mod field_positions;
 pub(crate) mod netlink;
 pub(crate) mod open_file;

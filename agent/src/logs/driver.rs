@@ -11,6 +11,7 @@ use super::pipelines::PipelineStage;
 use super::queue::{BatchReceipt, LogQueue, QueuedBatch};
 use super::uplink::{LogRoute, LogUplink};
 use crate::clock;
+use crate::kernel::epoll::watch_errors_only;
 use mio::{Interest, Registry, Token};
 use std::collections::VecDeque;
 use std::io;
@@ -60,7 +61,8 @@ struct LogTransport {
     socket: LinkSocket,
     link: QuicLink,
     is_ipv4: bool,
-    interest: Interest,
+    /// `None` while only errors wake the thread.
+    interest: Option<Interest>,
 }
 
 impl LogDriver {
@@ -103,7 +105,7 @@ impl LogDriver {
         if transport.is_ipv4 != is_ipv4 {
             transport.socket = bind(&self.registry, is_ipv4)?;
             transport.is_ipv4 = is_ipv4;
-            transport.interest = Interest::READABLE;
+            transport.interest = Some(Interest::READABLE);
         }
 
         transport.link.set_identity(identity.clone()).map_err(io::Error::other)?;
@@ -263,7 +265,7 @@ impl LogTransport {
             socket,
             link: link.map_err(io::Error::other)?,
             is_ipv4,
-            interest: Interest::READABLE,
+            interest: Some(Interest::READABLE),
         })
     }
 
@@ -275,15 +277,17 @@ impl LogTransport {
         is_lazy: bool,
     ) -> io::Result<()> {
         let interest = match sent {
-            SocketProgress::Blocked => Interest::READABLE | Interest::WRITABLE,
-            // UDP has no urgent data, so this is no event at all.
-            _ if is_lazy => Interest::PRIORITY,
-            _ => Interest::READABLE,
+            SocketProgress::Blocked => Some(Interest::READABLE | Interest::WRITABLE),
+            _ if is_lazy => None,
+            _ => Some(Interest::READABLE),
         };
-        if std::mem::replace(&mut self.interest, interest) != interest {
-            registry.reregister(self.socket.source(), SOCKET, interest)?;
+        if std::mem::replace(&mut self.interest, interest) == interest {
+            return Ok(());
         }
-        Ok(())
+        match interest {
+            Some(interest) => registry.reregister(self.socket.source(), SOCKET, interest),
+            None => watch_errors_only(registry, self.socket.source(), SOCKET),
+        }
     }
 }
 

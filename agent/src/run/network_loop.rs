@@ -25,6 +25,7 @@ use super::network::{NetworkDriver, NetworkParts, NetworkTask, SOCKET};
 use super::priority::{ChildPriority, raise_priority};
 use super::stop::StopHandle;
 use crate::clock;
+use crate::kernel::epoll::watch_errors_only;
 use mio::unix::SourceFd;
 use mio::{Events, Interest, Poll, Waker};
 use std::io;
@@ -402,10 +403,7 @@ impl NetworkTurns {
     }
 
     fn enter_quiet(&mut self) -> Result<LoopStep, AgentError> {
-        // UDP has no urgent data. This leaves only errors, which epoll always reports.
-        self.network
-            .registry
-            .reregister(self.network.socket.source(), SOCKET, Interest::PRIORITY)
+        watch_errors_only(&self.network.registry, self.network.socket.source(), SOCKET)
             .map_err(io_error("deregister from the poller"))?;
         (self.mode, self.skipped) = (NetworkMode::Quiet, false);
 

@@ -113,26 +113,28 @@ impl BlockingCollectors {
     }
 
     /// Emits the readings that have returned, and requests those that are due. If `repeats_rows`, the other
-    /// collectors repeat their last row, unless a newer one is awaited.
+    /// collectors repeat their last row, unless a newer one is awaited. Returns whether a reading had returned.
     pub(super) fn tick(
         &mut self,
         table: &SchemaTableState,
         repeats_rows: bool,
         pass: &mut ScoringPass,
         sink: &mut impl FnMut(SectionRow<'_>),
-    ) {
+    ) -> bool {
         let now_ns = pass.now.boottime_ns;
         if now_ns.saturating_add(SLACK_NS) < self.idle_until_ns && !repeats_rows {
-            return;
+            return false;
         }
         if !self.tick_wait.is_zero() {
             self.settle(now_ns, ReadingRequest::Due, self.tick_wait);
         }
         self.take_returned();
 
+        let mut has_emitted = false;
         for collector in &mut self.collectors {
             let before = collector.status;
             if collector.has_reading {
+                has_emitted = true;
                 self.rebuilds += u64::from(collector.emit_reading(table, pass, sink));
             } else {
                 collector.check_deadline(now_ns);
@@ -151,6 +153,7 @@ impl BlockingCollectors {
             true => 0,
             false => self.collectors.iter().map(|idle| idle.next_ns).min().unwrap_or(u64::MAX),
         };
+        has_emitted
     }
 
     /// Requests readings, and waits for them. One that was in flight before is not waited for again.

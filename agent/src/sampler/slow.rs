@@ -34,6 +34,8 @@ pub(super) struct SlowCollectors {
     /// A bit for each collector of every tick that had failed in the last status row.
     failed: u32,
     rebuilds: u64,
+    /// The sum of [`Self::refused`]. Most ticks read nothing here, and should not visit every collector for it.
+    pub(super) refused_count: u64,
     /// Whether sections that are not due repeat their last row.
     pub(super) emits_all_rows: bool,
 }
@@ -65,6 +67,7 @@ impl SlowCollectors {
             next_status_ns: 0,
             failed: 0,
             rebuilds: 0,
+            refused_count: 0,
             emits_all_rows: false,
         };
 
@@ -115,6 +118,7 @@ impl SlowCollectors {
         sink: &mut impl FnMut(SectionRow<'_>),
     ) {
         let now_ns = pass.now.boottime_ns;
+        let mut has_read = false;
         self.separate_throttled(now_ns);
         for (index, group) in self.groups.iter_mut().enumerate() {
             let is_due = group.is_due(now_ns);
@@ -128,6 +132,7 @@ impl SlowCollectors {
                 continue;
             }
 
+            has_read = true;
             for member in &mut group.members {
                 group.section.changed |= member.read(&self.roots, now_ns, self.clock, buffer);
             }
@@ -143,7 +148,10 @@ impl SlowCollectors {
             group.section.emit(value, pass, sink);
         }
 
-        self.blocking.tick(&self.table, self.emits_all_rows, pass, sink);
+        has_read |= self.blocking.tick(&self.table, self.emits_all_rows, pass, sink);
+        if has_read {
+            self.refused_count = self.refused().map(|(_, columns)| columns).sum();
+        }
         self.emit_statuses(pass, every_tick, sink);
     }
 

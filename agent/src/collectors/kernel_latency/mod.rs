@@ -31,8 +31,8 @@ pub(super) const COLLECTOR: Collector = Collector::discovered("kernel_latency", 
 /// The source. Its members are the subjects of its totals.
 #[derive(Debug)]
 struct KernelLatency {
-    /// That of the host, and that of the agent's own container.
-    sockets: [PathBuf; 2],
+    /// That of the host, and that of the agent's own container if it differs.
+    sockets: Vec<PathBuf>,
     roots: FileRoots,
     state: ProbeState,
     last: LastCounters,
@@ -120,8 +120,10 @@ impl NumberedSource for KernelLatency {
 impl KernelLatency {
     fn new(roots: &FileRoots) -> Self {
         let wall_us = u64::try_from(crate::clock::wall_ns() / 1000).unwrap_or(0);
+        let mut sockets = Vec::from([&roots.rootfs, Path::new("/")].map(|root| root.join(SOCKET)));
+        sockets.dedup();
         Self {
-            sockets: [&roots.rootfs, Path::new("/")].map(|root| root.join(SOCKET)),
+            sockets,
             roots: roots.clone(),
             state: ProbeState::Off,
             last: LastCounters::default(),
