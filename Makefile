@@ -57,6 +57,10 @@ lint: setup-lint web
 check: lint
 	scripts/test --test repository
 
+# A build of the whole workspace would give the programs the features that only tests need. One of those makes compiling
+# a regular expression over twice as slow.
+WITHOUT_TEST_FEATURES = --workspace --exclude strobe-test-features
+
 # Puts the agent that is shipped among the other release builds.
 SHIPPED_AGENT = scripts/agent-build && cd "$${CARGO_TARGET_DIR:-target}" && install agent/strobe-agent release/
 
@@ -69,7 +73,7 @@ release-check: setup-test web
 PROGRAM = strobe
 tune: setup-run web
 	[ $(PROGRAM) != strobe-kernel ] || scripts/setup kernel
-	cargo build --profile tune --bin $(PROGRAM)
+	cargo build --profile tune $(WITHOUT_TEST_FEATURES) --bin $(PROGRAM)
 
 # Fails if the public Rust API of the last release is broken.
 compat: setup-run
@@ -90,23 +94,23 @@ bench: setup-bench
 	cargo bench --package strobe-bench
 
 perf: setup-perf web
-	cargo build --release --workspace
+	cargo build --release $(WITHOUT_TEST_FEATURES)
 	$(SHIPPED_AGENT)
 	scripts/perf
 
 # The long searches (simulation, fuzzing, a cluster under faults), until it is ended or one finds something. ARGS=sim: one alone.
 soak: setup-perf web
-	cargo build --release --workspace
+	cargo build --release $(WITHOUT_TEST_FEATURES)
 	exec scripts/soak $(ARGS)
 
 # Seven days of a fleet in half an hour. It fails if the broker drifts or loses a row, and needs root.
 soak-week: setup-perf web
-	cargo build --release --workspace
+	cargo build --release $(WITHOUT_TEST_FEATURES)
 	scripts/perf week
 
 # Debian and RPM packages, in target/package. It fails if a static agent is over its size limit.
 package: setup-package web agent-small
-	cargo build --release --bin strobe --bin strobe-broker --bin strobe-viz --bin strobe-hugepages --bin strobe-hardware
+	cargo build --release $(addprefix --package=,strobe strobe-broker strobe-viz hugepage-config strobe-hardware)
 	$(SHIPPED_AGENT)
 	cargo build --release --package strobe-log-c
 	case $$(uname -m) in x86_64 | aarch64) cargo build --release --package strobe-kernel ;; esac

@@ -43,7 +43,7 @@ RUN case $(dpkg --print-architecture) in amd64 | arm64) \
 
 FROM source AS build-server
 COPY --from=web /src/viz/web/dist viz/web/dist
-RUN cargo build --locked --release --bin strobe --bin strobe-broker --bin strobe-viz \
+RUN cargo build --locked --release --package strobe --package strobe-broker --package strobe-viz \
     && install -D --strip --target-directory /out \
         target/release/strobe target/release/strobe-broker target/release/strobe-viz \
     && rm -r target
