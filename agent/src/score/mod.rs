@@ -334,7 +334,7 @@ fn score(p: f64) -> f64 {
 }
 
 /// The hour of the day, UTC.
-#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "0 to 23")]
+#[expect(clippy::cast_possible_truncation, reason = "0 to 23")]
 fn hour(time_s: f64) -> usize {
     ((time_s / 3600.0).floor() as i64).rem_euclid(24) as usize
 }
