@@ -29,6 +29,10 @@ mod tests {
     use std::time::Duration;
 
     #[test]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "the waiter has to fall asleep between datagrams"
+    )]
     fn datagrams_do_not_wake_the_thread_but_an_error_does() {
         let peer = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
         let mut socket = UdpSocket::bind("127.0.0.1:0".parse().unwrap()).unwrap();
