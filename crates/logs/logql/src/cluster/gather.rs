@@ -313,5 +313,6 @@ impl<'a> QueryRun<'a> {
 const ARCHIVE: u64 = u64::MAX;
 const LOOKUP_MS_MAX: u64 = 3_000;
 /// The warning of a query that has met a gap marker.
+#[doc(hidden)]
 pub const GAP_WARNING: &str = "some lines of the selected streams were lost before they were stored; \
                            to see the gap markers, add | strobe_gap=\"true\" to the stream selector";
