@@ -1,13 +1,13 @@
 //! Finds the newest lines behind one alert. They are read when they are shown, and never stored with the alert, so
 //! that deletions and label rights apply to them.
 
-use super::owners::without_foreign_lines;
+use super::owners::{lines_outside, may_have_gap_outside};
 use super::{LATE_MS_MAX, to_ms, to_ns};
 use crate::alert::RuleOrigin;
 use crate::rule_file::RuleDefinition;
 use serde::Serialize;
 use strobe_logql::syntax::ast::LogExpr;
-use strobe_logql::{Direction, LogEngine, LogQueryError, PageQuery, ResultLine};
+use strobe_logql::{Direction, GAP_WARNING, LogEngine, LogQueryError, PageQuery, ResultLine};
 use strobe_promql::{SeriesLabels, SeriesOwners};
 use strobe_wire::{foreign, utc};
 
@@ -68,11 +68,23 @@ impl LogExcerpt {
             return Some(excerpt);
         }
 
+        let foreign_scopes = Vec::from_iter(owners.scopes_without(&series).cloned());
+
         // The second range has lines that arrived late, and those from before a silence.
         for start_ms in [from_ms, from_ms.saturating_sub(window_ms.max(LATE_MS_MAX))] {
             for query in &queries {
-                let own_lines = without_foreign_lines(query, &series, owners);
-                match excerpt.read(&own_lines, start_ms, engine, lines_max) {
+                let own_lines = lines_outside(&foreign_scopes, query);
+                let outcome = excerpt.read(&own_lines, start_ms, engine, lines_max);
+
+                // Streams that only a filter leaves out were read, and their gaps are in the warning.
+                if own_lines.stages != query.stages {
+                    let time_ns = to_ns(start_ms)..i64::MAX;
+                    excerpt.warnings.retain(|warning| {
+                        warning != GAP_WARNING
+                            || may_have_gap_outside(&foreign_scopes, query, time_ns.clone(), engine)
+                    });
+                }
+                match outcome {
                     Ok(()) if excerpt.lines.is_empty() => continue,
                     // The link lacks the filters, which would name every other team.
                     Ok(()) => excerpt.query = query.to_string(),

@@ -4,13 +4,14 @@
 //! owner, so an alert that no limited writer could have caused has the same labels as without any such writer.
 
 use super::analysis::parts_of;
-use super::query_logs;
+use super::{query_logs, to_ns};
 use crate::rule_state::{QueryAnswer, RecordedSample};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use strobe_logql::syntax::ast::{
     Grouping, LabelFilterExpr, LogExpr, LogQlExpr, MetricExpr, Stage, VectorFunction,
 };
-use strobe_logql::{GAP_WARNING, LogEngine, LogQueryLimits};
+use strobe_logql::{Direction, GAP_WARNING, LogEngine, LogQueryLimits, PageQuery};
 use strobe_promql::{LabelScope, NAME, SeriesLabels, SeriesOwners};
 use strobe_store::{LabelMatcher, MatchOp};
 
@@ -39,11 +40,14 @@ pub(crate) fn query_logs_by_owner(
 
     // A partial answer holds the alerts of every owner, so only gaps that no limited writer could have sent count.
     if answer.partial_reason.as_deref() == Some(GAP_WARNING) {
-        let exclusions = owners.scopes().iter().filter_map(|scope| scope_exclusions(scope).next());
-        extend_selectors(&mut expr, &Vec::from_iter(exclusions));
-        if let Ok(unowned) = query_logs(engine, &expr.to_string(), at_ms) {
-            answer.partial_reason = unowned.partial_reason;
-        }
+        let has_unowned_gap = parts_of(&expr).into_iter().any(|part| {
+            let MetricExpr::Range(range) = part else { return false };
+            // A window includes its end, and not its start.
+            let end_ns = to_ns(at_ms).saturating_sub(range.offset_ns).saturating_add(1);
+            let time_ns = end_ns.saturating_sub(range.range_ns)..end_ns;
+            may_have_gap_outside(owners.scopes(), &range.log, time_ns, engine)
+        });
+        answer.partial_reason.take_if(|_| !has_unowned_gap);
     }
 
     let takes_largest = parts_of(&expr).into_iter().any(|part| {
@@ -63,43 +67,50 @@ pub(crate) fn query_logs_by_owner(
     Ok(QueryAnswer { samples: samples.collect(), partial_reason: answer.partial_reason })
 }
 
-/// Returns `log` without the lines of the writers who have no say about `subject`.
-pub(super) fn without_foreign_lines(
-    log: &LogExpr,
-    subject: &SeriesLabels,
-    owners: &SeriesOwners,
-) -> LogExpr {
+/// Returns `log` without the lines that lie in any of `scopes`.
+pub(super) fn lines_outside(scopes: &[LabelScope], log: &LogExpr) -> LogExpr {
     let mut narrowed = log.clone();
-    for scope in owners.scopes_without(subject) {
-        // Gap markers pass every filter, and only a selector keeps them out. It cannot say "or".
-        let exclusions = Vec::from_iter(scope_exclusions(scope));
+    for scope in scopes {
+        let matchers = scope.matchers().iter().filter(|matcher| matcher.name != NAME);
+        let exclusions = Vec::from_iter(matchers.map(negated));
+
+        // A selector keeps the streams from being read at all, but it cannot say "or".
         if let [only] = exclusions.as_slice() {
             narrowed.matchers.push(only.clone());
             continue;
         }
+
+        // The filter comes first, because a parser would let a line's text supply the labels that it tests.
         let failures = exclusions.into_iter().map(LabelFilterExpr::Text);
         let outside = failures.reduce(|one, other| LabelFilterExpr::Or(one.into(), other.into()));
-        narrowed.stages.extend(outside.map(Stage::LabelFilter));
+        narrowed.stages.splice(..0, outside.map(Stage::LabelFilter));
     }
     narrowed
 }
 
-/// Returns matchers, any of which puts a stream outside a scope.
-fn scope_exclusions(scope: &LabelScope) -> impl Iterator<Item = LabelMatcher> {
-    scope.matchers().iter().filter(|matcher| matcher.name != NAME).map(negated)
-}
+/// Returns whether the streams of `log` have a gap marker that lies in none of `scopes`, or the search has failed.
+///
+/// A query's own warning cannot tell: it covers every stream that was read, whatever the filters let pass.
+pub(super) fn may_have_gap_outside(
+    scopes: &[LabelScope],
+    log: &LogExpr,
+    time_ns: Range<i64>,
+    engine: &LogEngine<'_>,
+) -> bool {
+    let (name, value) = ("strobe_gap".to_owned(), "true".to_owned());
+    let is_gap = LabelFilterExpr::Text(LabelMatcher { name, op: MatchOp::Equal, value });
+    let gaps = LogExpr { matchers: log.matchers.clone(), stages: vec![Stage::LabelFilter(is_gap)] };
 
-fn extend_selectors(expr: &mut MetricExpr, matchers: &[LabelMatcher]) {
-    match expr {
-        MetricExpr::Number(_) | MetricExpr::Vector(_) => {}
-        MetricExpr::Range(range) => range.log.matchers.extend_from_slice(matchers),
-        MetricExpr::LabelReplace(replace) => extend_selectors(&mut replace.inner, matchers),
-        MetricExpr::Aggregation(aggregation) => extend_selectors(&mut aggregation.inner, matchers),
-        MetricExpr::Binary(binary) => {
-            extend_selectors(&mut binary.left, matchers);
-            extend_selectors(&mut binary.right, matchers);
-        }
-    }
+    let page = engine.page(&PageQuery {
+        query: &lines_outside(scopes, &gaps).to_string(),
+        start_ns: time_ns.start,
+        end_ns: time_ns.end,
+        limit: 1,
+        direction: Direction::Backward,
+        after: None,
+    });
+    !page
+        .is_ok_and(|page| page.lines.is_empty() && page.warnings.iter().all(|it| it == GAP_WARNING))
 }
 
 /// Adds `names` to every aggregation, and notes those that any of them lacked.

@@ -53,6 +53,10 @@ fn only_a_gap_that_no_limited_writer_could_have_sent_holds_alerts_or_shows_in_ex
         (r#"team="shop""#, "bank", true),
         (r#"team!="bank""#, "shop", false),
         (r#"team!="bank""#, "bank", true),
+        (r#"instance="db", team="shop""#, "shop", false),
+        (r#"team=~"shop|pay", team!="pay""#, "shop", false),
+        (r#"team=~"shop|pay", team!="pay""#, "bank", true),
+        (r#"instance="db", team="shop""#, "bank", true),
     ] {
         let owners = SeriesOwners::new([LabelScope::parse(scope).unwrap()]);
         let mut store = empty_store();
