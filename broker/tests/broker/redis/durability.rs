@@ -29,7 +29,7 @@ fn write(broker: &Broker, instance: &str, from_ms: i64) -> u16 {
 
 /// How many samples of all instances there are.
 fn samples(broker: &Broker) -> u64 {
-    let at = wall_ms() / 1000;
+    let at = wall_ms() / 1000 + 60;
     let path = format!("/api/v1/query?query=sum(count_over_time(x[20m]))&time={at}");
     let answer = ask(broker, &path).1;
     let value = answer.split("\"value\":[").nth(1).and_then(|rest| rest.split('"').nth(1));
@@ -52,7 +52,8 @@ fn a_lost_disk_costs_nothing_that_redis_took() {
         let server = Server::start(free_port(), &[]);
         let more = ["--durability", durability];
         let broker = start_with(&dir, &server.url(), &more);
-        let from = wall_ms() - 130_000;
+        // Older rows may be sealed at the start, and their block would reach Redis under `wal` too.
+        let from = wall_ms() - 10_000;
         for instance in ["a", "b"] {
             assert_eq!(write(&broker, instance, from), 204);
         }
