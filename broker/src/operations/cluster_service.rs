@@ -95,9 +95,13 @@ impl ClusterService {
     /// The address at which the other members reach this broker.
     pub(crate) fn member_address(&self) -> Result<String, ServiceError> {
         let report = self.report()?;
+        if report.left {
+            return Err(ServiceError::refused(HAS_LEFT));
+        }
+
+        // A new member is in its own list only once it has received the cluster's state.
         let me = report.members.iter().find(|member| member.id == report.me);
-        let me = me.filter(|_| !report.left).ok_or_else(|| ServiceError::refused(HAS_LEFT))?;
-        Ok(me.address.clone())
+        me.map(|me| me.address.clone()).ok_or_else(|| ServiceError::unavailable(IS_JOINING))
     }
 
     /// Names the agent that runs in this process. Only the first call counts.
@@ -356,5 +360,7 @@ fn check_is_live_voter(member: &MemberReport) -> Result<(), ServiceError> {
 
 const HAS_LEFT: &str =
     "this broker is no longer a member of the cluster: use one that `strobe cluster status` lists";
+const IS_JOINING: &str =
+    "this broker is still joining the cluster: try again in a few seconds, or use another broker";
 const ARCHIVE_IS_DELETING: &str = "a log deletion has not finished in this broker's archive, and would be abandoned: \
      check that the database is up, and try again";

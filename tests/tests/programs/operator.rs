@@ -132,3 +132,14 @@ fn a_token_is_taken_back() {
     let (ok, said) = token(&["revoke", "nonsense"]);
     assert!(!ok && said.contains("token"), "{said}");
 }
+
+#[test]
+fn a_broker_that_has_just_joined_adds_the_next_one_or_asks_for_a_moment() {
+    let mut cluster = Cluster::start("just-joined", 1);
+    cluster.grow("just-joined");
+    wait("it prints a join command", || {
+        let (ok, said) = ask(&cluster, 1, &["add"]);
+        assert!(ok || said.contains("still joining"), "{said}");
+        ok
+    });
+}
