@@ -13,7 +13,7 @@ use strobe_broker::backup::{self, RestoreMode};
 pub(crate) struct BackupArgs {
     /// Destination: an empty or new directory. On the same file system as the state directory, the backup initially
     /// takes no extra space.
-    #[arg(value_name = "FOLDER", required = true)]
+    #[arg(value_name = "DIRECTORY", required = true)]
     to: Option<PathBuf>,
     /// State directory of the running broker (or `strobe up`).
     #[arg(long, value_name = "PATH", env = "STROBE_DIR")]
@@ -27,7 +27,7 @@ enum BackupCommand {
     /// Verify every byte of a backup, and report its contents or any errors.
     Check {
         /// The backup directory.
-        #[arg(value_name = "FOLDER")]
+        #[arg(value_name = "DIRECTORY")]
         from: PathBuf,
         #[command(flatten)]
         keys: KeyFileArgs,
@@ -38,7 +38,7 @@ enum BackupCommand {
 #[derive(Debug, clap::Args)]
 pub(crate) struct RestoreArgs {
     /// A backup directory, or an archive: s3://BUCKET/PREFIX or a directory.
-    #[arg(value_name = "FOLDER")]
+    #[arg(value_name = "DIRECTORY")]
     from: PathBuf,
     /// State directory to restore into; must be empty or not exist.
     #[arg(long, value_name = "PATH")]

@@ -22,7 +22,7 @@ pub(crate) struct PlanArgs {
     /// Sampling interval.
     #[arg(long, value_name = "DURATION", default_value = "1s", value_parser = parse_seconds)]
     interval: f64,
-    /// Fraction of series sampled at that interval; the rest are sampled every 10 s on average.
+    /// Percentage of series sampled at that interval; the rest are sampled every 10 s on average.
     #[arg(long, value_name = "PERCENT", default_value = "22", value_parser = clap::value_parser!(u32).range(0..=100))]
     fast_share: u32,
     /// Retention of raw samples.

@@ -31,7 +31,8 @@ impl FromStr for EarlierVersion {
             "0.1.0" | "95470830" => Ok(Self::Previous),
             "20e18f63" => Ok(Self::BeforePrevious),
             _ => Err(
-                "expected 0.1.0, or its earlier build 20e18f63; for earlier versions, restore a backup that they made",
+                "expected 0.1.0, or its earlier build 20e18f63. Version 0.1.1 and later need no conversion: see \
+                 docs/operate/upgrading.md#downgrading. For older builds, restore a backup that they made",
             ),
         }
     }

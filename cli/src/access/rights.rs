@@ -18,7 +18,7 @@ pub(crate) struct RightsArgs {
 pub(super) fn role_parser() -> PossibleValuesParser {
     PossibleValuesParser::new([
         PossibleValue::new("viewer").help("Can read dashboards, queries and alerts"),
-        PossibleValue::new("writer").help("Can only send samples by remote-write"),
+        PossibleValue::new("writer").help("Can send samples and logs, but read nothing"),
         PossibleValue::new("operator").help("Can also silence alerts, edit rules and manage hosts"),
         PossibleValue::new("administrator").help("Can also manage users and API keys"),
     ])
