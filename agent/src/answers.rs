@@ -7,7 +7,6 @@ use crate::kernel::text::{number, words};
 use crate::sampler::CATALOG;
 use crate::sampler::{Sampler, SamplerConfig, TickTime};
 use crate::schemas::SchemaTableState;
-use crate::shared_sort::SharedSort;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::fs;
@@ -18,6 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use strobe_wire::foreign;
 use strobe_wire::message::ANSWER_BYTES_MAX;
+use strobe_wire::shared_sort::SharedSort;
 
 /// The resource usage of all processes at one moment.
 #[derive(Debug, Default)]

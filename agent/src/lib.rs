@@ -55,6 +55,5 @@ pub mod exporter;
 pub mod exposition;
 mod family_notes;
 mod installation;
-mod shared_sort;
 
 mod deprecated;

@@ -10,9 +10,9 @@
 //! of zeros) are left out, as are addresses that were generated or set by software.
 
 use crate::kernel::sysfs::{list_names, read_text};
-use crate::shared_sort::SharedSort;
 use std::fs;
 use std::path::Path;
+use strobe_wire::shared_sort::SharedSort;
 
 #[doc(hidden)]
 pub use crate::deprecated::names::in_machine::*;

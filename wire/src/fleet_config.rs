@@ -32,6 +32,7 @@ use crate::settings::{as_typed, file};
 use crate::settings::{
     boolean, duration_ms, duration_within, labels, nearest, size_bytes, size_within,
 };
+use crate::shared_sort::SharedSort;
 use std::collections::BTreeMap;
 use std::fmt;
 use toml::Spanned;
@@ -164,7 +165,7 @@ impl FleetConfig {
         }
 
         // Precedence follows from the scope, not from the order in the text.
-        sections.sort_by(|a: &ConfigSection, b: &ConfigSection| a.scope.cmp(&b.scope));
+        sections.shared_sort_by(|a: &ConfigSection, b: &ConfigSection| a.scope.cmp(&b.scope));
         if SECTIONS_MAX < sections.len() {
             return Err(parser.error_at(0, "", &format!("more than {SECTIONS_MAX} sections")));
         }

@@ -48,6 +48,8 @@ pub mod server_trust;
 pub mod settings;
 pub mod shard;
 #[doc(hidden)]
+pub mod shared_sort;
+#[doc(hidden)]
 pub mod sync;
 pub mod text_file;
 pub mod utc;

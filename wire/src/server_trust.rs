@@ -6,6 +6,7 @@
 /// The library whose types this module takes and returns.
 pub use rustls;
 
+use crate::shared_sort::SharedSort;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{
     WantsClientCert, verify_server_cert_signed_by_trust_anchor, verify_server_name,
@@ -43,7 +44,9 @@ impl ServerTrust {
     pub fn accepting_all() -> Self {
         // Every handshake makes a key for the first group. By default that is P-384, which costs as much as all the rest.
         let mut provider = rustls::crypto::ring::default_provider();
-        provider.kx_groups.sort_by_key(|group| group.name() == rustls::NamedGroup::secp384r1);
+        provider
+            .kx_groups
+            .shared_sort_by_key(|group| group.name() == rustls::NamedGroup::secp384r1);
         Self { roots: None, anchors: OnceLock::new(), provider: Arc::new(provider) }
     }
 

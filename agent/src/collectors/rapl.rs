@@ -5,8 +5,8 @@ use super::common::{
     Collector, DiscoveredFiles, FileRoots, RootOnlyFile, ValueFormat, column, metric_name_part,
 };
 use crate::kernel::sysfs::{list_names, read_text};
-use crate::shared_sort::SharedSort;
 use strobe_wire::schema::ColumnKind;
+use strobe_wire::shared_sort::SharedSort;
 
 pub(super) const COLLECTOR: Collector = Collector::discovered("rapl", discover)
     .watches("class/powercap")

@@ -14,11 +14,11 @@ use super::common::{
     StatefulSource, column,
 };
 use crate::kernel::dbus::{DbusBody, DbusCall, DbusConnection};
-use crate::shared_sort::SharedSort;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use strobe_wire::schema::{Column, ColumnKind};
+use strobe_wire::shared_sort::SharedSort;
 
 /// The bus may hang.
 pub(super) const COLLECTOR: Collector = Collector::discovered("systemd", discover)

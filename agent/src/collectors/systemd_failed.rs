@@ -9,10 +9,10 @@ use super::common::{
 };
 use super::systemd::{BUS_SOCKET, MANAGER_CALL, unit_names};
 use crate::kernel::dbus::{DbusCall, DbusConnection};
-use crate::shared_sort::SharedSort;
 use std::io;
 use std::path::PathBuf;
 use strobe_wire::schema::Column;
+use strobe_wire::shared_sort::SharedSort;
 
 /// The bus may hang.
 pub(super) const COLLECTOR: Collector = Collector::discovered("systemd_failed", discover)

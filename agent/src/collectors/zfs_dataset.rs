@@ -6,8 +6,8 @@ use super::common::{Collector, DiscoveredFiles, FileRoots};
 use super::zfs::KSTAT_FORMAT;
 use crate::kernel::open_file::FileShape;
 use crate::kernel::sysfs::{list_names, read_text};
-use crate::shared_sort::SharedSort;
 use std::path::Path;
+use strobe_wire::shared_sort::SharedSort;
 
 pub(super) const COLLECTOR: Collector = Collector::discovered("zfs_dataset", discover)
     .part_of("zfs")

@@ -6,9 +6,9 @@
 use super::outbox::RowOutbox;
 use super::series_table::{SILENCE_NS, STALE};
 use crate::exposition::ExpositionWriter;
-use crate::shared_sort::SharedSort;
 use std::collections::HashMap;
 use strobe_wire::schema::Labels;
+use strobe_wire::shared_sort::SharedSort;
 
 /// The last values by series. Beyond [`SERIES_MAX`] the oldest are removed.
 #[derive(Debug)]

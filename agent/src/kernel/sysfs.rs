@@ -1,11 +1,11 @@
 //! One-off looks at files and directories, for discovery. All of them allocate.
 
-use crate::shared_sort::SharedSort;
 use std::borrow::Cow;
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
+use strobe_wire::shared_sort::SharedSort;
 
 /// Returns the trimmed text of a file's first page; `None` if it is empty or unreadable.
 pub(crate) fn read_text(path: &Path) -> Option<String> {

@@ -14,9 +14,9 @@ use crate::collectors::diskstats::{self, is_ignored};
 use crate::collectors::{COUNTER, GAUGE, column};
 use crate::kernel::open_file::{FileShape, OpenFile, ReadBuffer};
 use crate::kernel::text::{lines, next_number, number, words};
-use crate::shared_sort::SharedSort;
 use std::path::Path;
 use strobe_wire::schema::{Column, ColumnKind};
+use strobe_wire::shared_sort::SharedSort;
 
 /// The recorder's open files and their latest values.
 #[derive(Debug)]

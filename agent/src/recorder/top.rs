@@ -3,11 +3,11 @@
 //! A short-lived thread takes two snapshots, half a second apart. Nobody waits for it, and only one runs at
 //! a time.
 
-use crate::shared_sort::SharedSort;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, TryRecvError, channel};
 use std::time::Duration;
+use strobe_wire::shared_sort::SharedSort;
 
 /// The directories to read, and a monotonic clock in ns.
 #[derive(Clone, Debug)]

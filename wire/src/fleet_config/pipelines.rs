@@ -3,6 +3,7 @@
 //! Hosts get only this text, so they learn nothing of the brokers' settings or of other hosts. It has no comments and
 //! one spelling, so only a change of meaning reloads a pipeline. What the tables say is checked by `strobe-log-pipeline`.
 
+use crate::shared_sort::SharedSort;
 use toml::de::{DeTable, DeValue};
 
 /// Formats one `[[pipeline]]` table.
@@ -13,7 +14,7 @@ pub(super) fn format_pipeline(table: &DeTable<'_>) -> String {
 /// Formats each entry as `key=value`, in the order in which they were written.
 fn format_pairs(table: &DeTable<'_>) -> Vec<String> {
     let mut entries: Vec<_> = table.iter().collect();
-    entries.sort_by_key(|(key, _)| key.span().start);
+    entries.shared_sort_by_key(|(key, _)| key.span().start);
 
     let is_bare = |byte: u8| byte.is_ascii_alphanumeric() || b"_-".contains(&byte);
     let pairs = entries.into_iter().map(|(key, value)| {

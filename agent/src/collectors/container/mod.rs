@@ -25,7 +25,6 @@ use super::common::{
 };
 use crate::container_names::short_id;
 use crate::kernel::sysfs::read_text;
-use crate::shared_sort::SharedSort;
 use directories::{CONTAINERD_TASKS, configured_directories};
 use finder::{FoundGuest, GuestFinder};
 use guest::{ReadingPass, SELDOM_READINGS, WatchedGuest};
@@ -36,6 +35,7 @@ use restarts::RestartCounts;
 use std::collections::HashMap;
 use std::path::PathBuf;
 use strobe_wire::schema::Column;
+use strobe_wire::shared_sort::SharedSort;
 use units::{UnitEvidence, unit_above};
 
 pub(crate) const COLLECTOR: Collector = Collector::discovered("container", discover)

@@ -10,8 +10,8 @@ use super::report::{ReportGrowth, ReportLine};
 use super::workloads::{self, OTHER_WORKLOADS, labels_of, workload_of};
 use crate::collectors::common::{FileRoots, bounded_label};
 use crate::collectors::container::names::NameLookup;
-use crate::shared_sort::SharedSort;
 use std::collections::{HashMap, HashSet};
+use strobe_wire::shared_sort::SharedSort;
 
 /// All subjects, oldest first.
 #[derive(Debug, Default)]

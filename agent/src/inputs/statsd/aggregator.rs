@@ -18,12 +18,12 @@ use crate::inputs::series_table::{AbsentSeriesPolicy, SILENCE_NS, SeriesTable, s
 use crate::kernel::text::lines;
 use crate::sampler::TickTime;
 use crate::schemas::SchemaTableState;
-use crate::shared_sort::SharedSort;
 use std::collections::{HashMap, HashSet};
 use std::hash::BuildHasher;
 use std::sync::Arc;
 use strobe_formats::prometheus_text::SeriesName;
 use strobe_wire::schema::{Column, ColumnKind};
+use strobe_wire::shared_sort::SharedSort;
 
 /// The current aggregate of every StatsD metric.
 #[derive(Debug)]

@@ -111,7 +111,7 @@ impl StatsdValue {
             Self::Set(hashes) => each(StatsdOutput::Plain, members(&std::mem::take(hashes))),
             Self::Timer(timer) => {
                 let mut values = std::mem::take(&mut timer.values);
-                values.sort_by(f64::total_cmp);
+                values.sort_unstable_by(f64::total_cmp);
                 timer.seen = 0;
 
                 for output in SUMMARY {

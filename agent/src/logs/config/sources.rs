@@ -2,12 +2,12 @@
 //! options of its own.
 
 use super::path_glob::PathGlob;
-use crate::shared_sort::SharedSort;
 use std::path::PathBuf;
 use strobe_log_pipeline::{PipelineConfig, PipelineOptions};
 use strobe_wire::logs::LogLabel;
 use strobe_wire::schema::is_label_name;
 use strobe_wire::settings::{SettingKey, Settings, SettingsError, nearest};
+use strobe_wire::shared_sort::SharedSort;
 
 /// The log files to collect.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

@@ -8,11 +8,11 @@ use super::problems::ProblemKind;
 use super::scan::LogDirectoryListing;
 use super::selection::SelectedFile;
 use super::state::TailState;
-use crate::shared_sort::SharedSort;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use strobe_wire::shared_sort::SharedSort;
 
 /// One attempt to match a family's files with its generations.
 #[derive(Debug)]

@@ -3,10 +3,10 @@
 #![deny(clippy::indexing_slicing)]
 
 use crate::kernel::text::unescape_octal;
-use crate::shared_sort::SharedSort;
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
 use std::path::{Path, PathBuf};
+use strobe_wire::shared_sort::SharedSort;
 
 /// The mounts of this process.
 #[derive(Debug, Default)]

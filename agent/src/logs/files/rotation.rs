@@ -18,12 +18,12 @@ use super::handles::HandleNeed;
 use super::names::Compression;
 use super::relatives::is_relative;
 use super::state::TailState;
-use crate::shared_sort::SharedSort;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use strobe_wire::shared_sort::SharedSort;
 
 impl TailState {
     pub(super) fn match_family(

@@ -7,12 +7,12 @@ use super::file_system::{FileSystem, ListedName, is_absent};
 use super::names::{LogFileName, is_archive_directory};
 use crate::logs::config::path_glob::{DirectoryKind, GlobState, PathGlob};
 use crate::logs::config::{FileSourceConfig, FilesConfig};
-use crate::shared_sort::SharedSort;
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::ffi::{OsStr, OsString};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use strobe_wire::shared_sort::SharedSort;
 
 /// The globs of all sources, in the order of their precedence.
 #[derive(Debug)]

@@ -2,7 +2,6 @@
 
 use super::copies::SystemJournal;
 use super::file::{JournalFile, JournalFileError, JournalHeader};
-use crate::shared_sort::SharedSort;
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, HashMap};
 use std::fs::{self, File};
@@ -10,6 +9,7 @@ use std::io::{self, ErrorKind};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+use strobe_wire::shared_sort::SharedSort;
 
 #[derive(Debug)]
 pub(super) struct JournalDirectories {

@@ -15,9 +15,9 @@ use super::streams::{EntryPlace, JournalStreams};
 use crate::logs::counters::LogCounters;
 use crate::logs::records::RecordBatch;
 use crate::logs::source_status::SourceStatus;
-use crate::shared_sort::SharedSort;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
+use strobe_wire::shared_sort::SharedSort;
 
 #[derive(Debug)]
 pub(super) struct JournalReader {

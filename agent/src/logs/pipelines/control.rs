@@ -2,7 +2,6 @@
 
 use crate::config::AgentConfig;
 use crate::remote_config::PushedVersion;
-use crate::shared_sort::SharedSort;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -13,6 +12,7 @@ use strobe_wire::link::ConnId;
 use strobe_wire::logs::LogLabel;
 use strobe_wire::message::{Hello, digest};
 use strobe_wire::pki::write_private;
+use strobe_wire::shared_sort::SharedSort;
 
 /// The network's end. After each call that changes something, wake the log thread.
 #[derive(Debug)]

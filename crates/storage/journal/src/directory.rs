@@ -69,9 +69,12 @@ pub(crate) fn file_numbers(dir: &Path) -> Result<Vec<u64>, JournalError> {
     for entry in fs::read_dir(dir).map_err(io_error("list", dir))? {
         let name = entry.map_err(io_error("list", dir))?.file_name();
         let digits = name.to_str().and_then(|name| name.strip_suffix(".log"));
-        numbers.extend(digits.and_then(|digits| u64::from_str_radix(digits, 16).ok()));
+
+        // Inserting in order takes less code than a sort, which matters to the small agent.
+        if let Some(number) = digits.and_then(|digits| u64::from_str_radix(digits, 16).ok()) {
+            numbers.insert(numbers.partition_point(|known| *known < number), number);
+        }
     }
-    numbers.sort_unstable();
     Ok(numbers)
 }
 

@@ -3,6 +3,7 @@
 use super::limits::{FIELD_NAME_BYTES_MAX, ITEMS_MAX, SOURCE_BYTES_MAX};
 use std::fmt::{Display, Write};
 use strobe_wire::settings::nearest;
+use strobe_wire::shared_sort::SharedSort;
 use toml::Spanned;
 use toml::de::DeValue;
 
@@ -118,7 +119,7 @@ impl<'a> TomlValue<'a> {
             let path = format!("{}, {}", whole.path, shortened(key));
             entries.push(Self { text: self.text, path, key, value });
         }
-        entries.sort_by_key(|entry| entry.value.span().start);
+        entries.shared_sort_by_key(|entry| entry.value.span().start);
         Ok(TomlTable { whole, entries })
     }
 
@@ -208,7 +209,7 @@ fn write_canonical(value: &DeValue<'_>, out: &mut String) {
         }
         DeValue::Table(table) => {
             let mut entries: Vec<_> = table.iter().collect();
-            entries.sort_by_key(|(_, value)| value.span().start);
+            entries.shared_sort_by_key(|(_, value)| value.span().start);
             out.push('{');
             for (key, value) in entries {
                 let _ = write!(out, "{:?}=", key.get_ref());

@@ -19,6 +19,7 @@ use rules::{SecretRule, merge};
 use std::ops::Range;
 use strobe_wire::limits::LABEL_VALUE_BYTES_MAX;
 use strobe_wire::logs::{ENTRY_TEXT_BYTES_MAX, LogLabel};
+use strobe_wire::shared_sort::SharedSort;
 
 #[derive(Debug)]
 pub(super) struct Redactor {
@@ -53,7 +54,7 @@ impl Redactor {
             _ => items.iter().map(|it| SecretRule::read(it, regexes)).collect::<Result<_, _>>()?,
         };
         // The end of a password in a URL looks like a mail address, and without that the rest is not found.
-        rules.sort_by_key(|rule| !matches!(rule, SecretRule::Tokens(_)));
+        rules.shared_sort_by_key(|rule| !matches!(rule, SecretRule::Tokens(_)));
 
         let replacement = step.optional("with", |with| match with.string()? {
             text if text.len() <= REPLACEMENT_BYTES_MAX => Ok(text.to_owned()),

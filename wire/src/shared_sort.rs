@@ -5,9 +5,11 @@
 use std::cmp::Ordering;
 
 /// Sorts like [`slice::sort_by`] and [`slice::sort_by_key`].
-pub(crate) trait SharedSort<T> {
+pub trait SharedSort<T> {
+    /// Sorts by a comparison.
     fn shared_sort_by(&mut self, compare: impl Fn(&T, &T) -> Ordering);
 
+    /// Sorts by a key.
     fn shared_sort_by_key<K: Ord>(&mut self, key: impl Fn(&T) -> K) {
         self.shared_sort_by(|a, b| key(a).cmp(&key(b)));
     }
