@@ -92,6 +92,7 @@ impl CopyView {
         };
         let is_leaving = |id: u64| self.stage(id) == MemberStage::Draining && self.is_up(id);
         DataLocations {
+            is_since_join: self.members.iter().any(|member| member.id == self.me),
             staying: others()
                 .map(|it| it.origin)
                 .filter(|id| !is_leaving(*id) && !stand_ins.contains_key(id))

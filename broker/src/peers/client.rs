@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Sender, SyncSender};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread::Thread;
 use std::time::{Duration, Instant};
 use strobe_promql::{Deadline, PeerSelector, PeerStores};
 use strobe_wire::message::{ApiRequest, ApiResponse, HostInfo};
@@ -72,6 +73,8 @@ struct PeerClientState {
     waiting: BTreeMap<u64, Sender<DeliveredAnswer>>,
     next_ticket: u64,
     locations: Arc<DataLocations>,
+    /// The thread that reads the locations now and then.
+    locations_reader: Option<Thread>,
     locations_for_rules: Arc<DataLocations>,
     /// Since when a copy answers, by its origin.
     stand_ins_since: BTreeMap<u64, Instant>,
@@ -107,13 +110,23 @@ impl PeerClient {
     /// Sets the ids and addresses of all members. `me` is this broker's id.
     pub fn set_members(&self, me: u64, all: &[(u64, String)]) {
         let others = all.iter().filter(|(id, _)| *id != me).cloned().collect();
-        let PeerClientState { members, hosts, was_listed, own_id, .. } = &mut *self.lock();
+        let mut state = self.lock();
+        if !state.locations.is_since_join {
+            state.locations_reader.iter().for_each(Thread::unpark);
+        }
+
+        let PeerClientState { members, hosts, was_listed, own_id, .. } = &mut *state;
         *own_id = me;
         *members = others;
         *was_listed |= all.iter().any(|(id, _)| *id == me);
 
         // A former member would otherwise count as silent, and its last list be shown for ever.
         hosts.retain(|id, _| members.contains_key(id));
+    }
+
+    /// Names the thread to wake when queries lack only the locations.
+    pub(crate) fn set_locations_reader(&self, reader: Thread) {
+        self.lock().locations_reader = Some(reader);
     }
 
     pub(crate) fn set_locations(&self, locations: DataLocations) {
@@ -208,7 +221,10 @@ impl PeerClient {
     pub fn reach(&self) -> Option<PeerQuery> {
         let state = self.lock();
         let is_member = state.is_in_cluster || state.is_restored_alone || self.health.has_cluster();
-        let is_catching_up = is_member && !state.was_listed;
+
+        // A broker that joins learns of the members before it learns where the data of removed ones is.
+        let lacks_locations = !state.locations.is_since_join && !state.members.is_empty();
+        let is_catching_up = is_member && (!state.was_listed || lacks_locations);
         let locations =
             if self.is_for_rules { &state.locations_for_rules } else { &state.locations };
         let health_warning = self.health.query_warning();

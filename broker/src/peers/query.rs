@@ -466,6 +466,28 @@ mod tests {
     }
 
     #[test]
+    fn a_new_member_warns_until_it_knows_both_the_members_and_the_copies() {
+        let poll = mio::Poll::new().unwrap();
+        let waker = Arc::new(mio::Waker::new(poll.registry(), mio::Token(0)).unwrap());
+        for members_first in [true, false] {
+            let client = PeerClient::new(sync_channel(1).0, Arc::clone(&waker));
+            client.enter_cluster();
+            client.set_locations(DataLocations::default());
+
+            for learns_members in [members_first, !members_first] {
+                assert_eq!(client.reach().unwrap().warnings(), [CATCHING_UP]);
+                if learns_members {
+                    client.set_members(3, &[1, 3].map(|id| (id, format!("b{id}"))));
+                } else {
+                    client
+                        .set_locations(DataLocations { is_since_join: true, ..Default::default() });
+                }
+            }
+            assert_eq!(client.reach().unwrap().warnings(), [""; 0]);
+        }
+    }
+
+    #[test]
     fn a_member_that_never_finishes_is_left_out_before_the_query_times_out() {
         let warnings = ask_busy_member(u64::MAX);
         assert!(warnings[0].starts_with("broker 2 (b) did not respond within"), "{warnings:?}");

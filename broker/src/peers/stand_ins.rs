@@ -13,6 +13,8 @@ use strobe_wire::utc::rfc3339;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct DataLocations {
+    /// Whether they come from a state in which this broker is a member. An earlier one may lack a removed broker's copy.
+    pub(crate) is_since_join: bool,
     /// By the broker that is down, or removed and not yet recovered.
     pub(crate) stand_ins: BTreeMap<u64, StandInRoute>,
     /// The members whose departure would be a removal. The list of members may show it before `recovering` does.

@@ -61,6 +61,7 @@ pub(crate) fn start(
     follower.turn();
 
     parts.threads.spawn("strobe-copies", move || {
+        service.parts.peers.set_locations_reader(std::thread::current());
         while service.view().me == 0 {
             if service.is_stopping() {
                 return;
