@@ -80,7 +80,8 @@ pub(super) fn lines_outside(scopes: &[LabelScope], log: &LogExpr) -> LogExpr {
             continue;
         }
 
-        // The filter comes first, because a parser would let a line's text supply the labels that it tests.
+        // The filter comes first, because a parser would let a line's text supply the labels that it tests. It also sees
+        // metadata, but a broker refuses metadata that would move a line out of its writer's scope.
         let failures = exclusions.into_iter().map(LabelFilterExpr::Text);
         let outside = failures.reduce(|one, other| LabelFilterExpr::Or(one.into(), other.into()));
         narrowed.stages.splice(..0, outside.map(Stage::LabelFilter));

@@ -90,18 +90,24 @@ fn a_limited_writers_kernel_lines_raise_only_its_own_alerts() {
 #[test]
 fn metadata_cannot_give_a_line_a_label_outside_the_writers_scope() {
     let strobe = TestStrobe::start("isolation-metadata", &[]);
-    let writer = strobe.with_key(&strobe.create_key("others", "writer", r#"team!="bank""#));
-    let push = |stream: Value, team: &str| {
-        let values = [json!([now_ns(), "a line", { "team": team }])];
-        writer.post_json(PUSH, &json!({ "streams": [{ "stream": stream, "values": values }] }))
-    };
+    for (name, scope) in [
+        ("one", r#"team!="bank""#),
+        ("several", r#"service_name="kernel", team!="bank""#),
+        ("pattern", r#"service_name="kernel", team=~"shop|""#),
+    ] {
+        let writer = strobe.with_key(&strobe.create_key(name, "writer", scope));
+        let push = |stream: Value, team: &str| {
+            let values = [json!([now_ns(), "a line", { "team": team }])];
+            writer.post_json(PUSH, &json!({ "streams": [{ "stream": stream, "values": values }] }))
+        };
 
-    let refusal = push(json!({ "service_name": "kernel" }), "bank");
-    assert!(refusal.text.contains("the metadata `team`"), "{}", refusal.text);
-    let refusal = push(json!({ "service_name": "kernel", "strobe_demoted": "host" }), "shop");
-    assert!(refusal.text.contains("only brokers"), "{}", refusal.text);
-    assert_eq!(push(json!({ "service_name": "kernel" }), "shop").status, 204);
-    assert_eq!(push(json!({ "service_name": "kernel", "team": "shop" }), "bank").status, 204);
+        let refusal = push(json!({ "service_name": "kernel" }), "bank");
+        assert!(refusal.text.contains("the metadata `team`"), "{scope}: {}", refusal.text);
+        let refusal = push(json!({ "service_name": "kernel", "strobe_demoted": "host" }), "shop");
+        assert!(refusal.text.contains("only brokers"), "{scope}: {}", refusal.text);
+        assert_eq!(push(json!({ "service_name": "kernel" }), "shop").status, 204);
+        assert_eq!(push(json!({ "service_name": "kernel", "team": "shop" }), "bank").status, 204);
+    }
 }
 
 #[test]
