@@ -4,7 +4,9 @@ use super::check_labels::{CheckKey, CheckLabels, checks_of, labels_of_host};
 use super::checks::{JOB, ONLY_REDIRECT};
 use super::jobs::{JobStates, JobVerdict, UNWATCHED};
 use super::machine_service::{MachineService, parse_checks};
-use super::probes::{CertificateLife, DOWN, EXPIRY, REASON, REFUSED, SITE_EXPIRY, SITE_LIFETIME};
+use super::probes::{
+    CertificateLife, DOWN, EXPIRY, REASON, REFUSED, SITE_EXPIRY, SITE_LIFETIME, STRIKES,
+};
 use crate::http::error::ServiceError;
 use crate::http::time::whole_ms;
 use crate::settings::check_spec::AnyCheck;
@@ -178,7 +180,7 @@ impl MachineService {
             let label = |name| labels.value(name).to_owned();
             let result = results.entry(["instance", "check"].map(label)).or_default();
             match labels.value(NAME) {
-                // The reason that a failed leader wrote last got no stale marker, so there may be two.
+                // Just after a change of leader there may be two reasons.
                 "" if sample.value <= result.reason_s => {}
                 "" => (result.reason, result.reason_s) = (Some(label("reason")), sample.value),
                 REFUSED => result.refused_certificate = Some(label("sha256")),
@@ -254,5 +256,4 @@ fn with_verdict(row: ListedCheck, verdict: JobVerdict) -> ListedCheck {
     }
 }
 
-const STRIKES: &str = "strobe_check_strikes";
 const DURATION: &str = "strobe_check_duration_seconds";

@@ -22,14 +22,14 @@ impl StandingSeries {
             }
         }
         for ended in std::mem::replace(&mut self.values, values).into_keys() {
-            // `CheckFailing` would wait for one of these that only disappears.
-            let last = if matches!(ended.value(NAME), Some(DOWN | INFO)) {
-                0.0
-            } else {
-                f64::from_bits(STALE)
-            };
+            let last = last_value(&ended);
             self.samples.insert(ended, last);
         }
+    }
+
+    /// Has all values written with the next samples.
+    pub(super) fn repeat_soon(&mut self) {
+        self.repeated_ms = 0;
     }
 
     pub(super) fn take_samples(
@@ -44,6 +44,12 @@ impl StandingSeries {
             .into_iter()
             .map(move |(labels, value)| RemoteSeries { labels, samples: vec![(wall_ms, value)] })
     }
+}
+
+/// Returns the value that ends a series of a check.
+pub(super) fn last_value(series: &Labels) -> f64 {
+    // `CheckFailing` would wait for one of these that only disappears.
+    if matches!(series.value(NAME), Some(DOWN | INFO)) { 0.0 } else { f64::from_bits(STALE) }
 }
 
 /// Has the labels of a check and of its host.

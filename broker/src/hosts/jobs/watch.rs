@@ -5,7 +5,7 @@ use super::verdict::JobStates;
 use crate::cluster::run::PlaneHandle;
 use crate::hosts::check_labels::{CheckKey, checks_of};
 use crate::hosts::checks::{labels, reason_label};
-use crate::hosts::probes::{DOWN, REASON};
+use crate::hosts::probes::{DOWN, REASON, STRIKES};
 use crate::hosts::standing_series::StandingSeries;
 use crate::http::error::ServiceError;
 use crate::settings::job_spec::JobSpec;
@@ -61,6 +61,11 @@ impl JobWatch {
         self.series.take_samples(wall_ms).collect()
     }
 
+    /// Has all series written in the next turn.
+    pub(crate) fn repeat_soon(&mut self) {
+        self.series.repeat_soon();
+    }
+
     /// Nothing else would tell that a working leader cannot watch jobs.
     fn report_unwatched(&mut self, why: &ServiceError) {
         let reason = reason_label(&format!("{UNWATCHED}: {why}"));
@@ -113,7 +118,7 @@ impl JobWatch {
             let seconds = |ms: i64| ms as f64 / 1000.0;
             let measured = [
                 (DOWN, Some(verdict.is_down.into())),
-                ("strobe_check_strikes", Some(verdict.is_down.into())),
+                (STRIKES, Some(verdict.is_down.into())),
                 ("strobe_check_up", (!verdict.is_waiting()).then(|| f64::from(!verdict.is_down))),
                 ("strobe_check_duration_seconds", verdict.record.duration_ms.map(seconds)),
                 (

@@ -123,6 +123,7 @@ fn phase_sample(metric: &'static str, phase: &'static str, time: Duration) -> Pr
 /// Is 1 while a check fails, or has a caveat. Its label `reason` says which.
 pub(crate) const REASON: &str = "strobe_check_reason";
 pub(crate) const DOWN: &str = "strobe_check_down";
+pub(crate) const STRIKES: &str = "strobe_check_strikes";
 pub(crate) const EXPIRY: &str = "probe_ssl_earliest_cert_expiry";
 const CHAIN_EXPIRY: &str = "probe_ssl_last_chain_expiry_timestamp_seconds";
 pub(crate) const SITE_EXPIRY: &str = "strobe_check_certificate_expiry_timestamp_seconds";

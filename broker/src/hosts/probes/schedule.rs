@@ -9,7 +9,7 @@
 //! sites cannot delay a live one. A turn that a probe misses is counted.
 
 use super::attempt::{ProbeId, ProbeJob, ProbeResult};
-use super::samples::{DOWN, ProbeSample, samples_of};
+use super::samples::{DOWN, ProbeSample, STRIKES, samples_of};
 use crate::hosts::checks::LookoutCounts;
 use crate::hosts::flapping::FlapDetector;
 use crate::settings::check_spec::{AnyCheck, ProbeSpec};
@@ -111,6 +111,8 @@ impl ProbeSchedule {
             self.samples.extend(others.map(|sample| stale(sample, id, wall_ms)));
             self.samples
                 .extend(is_failing.then(|| ProbeSample::new(DOWN, 0.0).series(id, wall_ms, 0.0)));
+            // After a restart nobody would know the name of a removed site.
+            self.flush_ms = now_ms;
         }
         self.scan_ms = Some(now_ms);
     }
@@ -183,7 +185,7 @@ impl ProbeSchedule {
         }
 
         let mut latest = samples_of(&job.spec.kind, result);
-        latest.push(ProbeSample::new("strobe_check_strikes", probe.strikes));
+        latest.push(ProbeSample::new(STRIKES, probe.strikes));
         latest.extend(probe.is_down.map(|is_down| ProbeSample::new(DOWN, is_down)));
         let has_ended = |old: &&ProbeSample| !latest.iter().any(|new| new.is_same_series(old));
         self.samples
@@ -198,6 +200,10 @@ impl ProbeSchedule {
             self.flush_ms = now_ms + FLUSH_GAP_MS;
             mem::take(&mut self.samples)
         })
+    }
+
+    pub(crate) fn has_samples(&self) -> bool {
+        !self.samples.is_empty()
     }
 
     pub(crate) fn timeout_ms(&self) -> Option<u64> {

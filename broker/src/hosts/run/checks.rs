@@ -14,15 +14,18 @@ use super::agent_addresses::AgentAddressWatch;
 use super::check_worker::run_worker;
 use super::discovery::discover;
 use super::probes::ProbeRunner;
+use super::takeover::CheckTakeover;
 use crate::cluster::run::PlaneHandle;
 use crate::hosts::HostServices;
 use crate::hosts::check_labels::{CheckLabelTable, CheckLabels};
 use crate::hosts::check_service::{CheckMessage, CheckService};
 use crate::hosts::checks::{CheckAction, CheckJob, HostChecks};
 use crate::hosts::host_service::HostService;
+use crate::hosts::inherited_series::KnownChecks;
 use crate::hosts::jobs::{DashboardWatch, JobService, JobWatch};
 use crate::hosts::machine_service::parse_checks;
 use crate::hosts::standing_series::StandingSeries;
+use crate::metrics::query_service::QueryService;
 use crate::metrics::write_service::WriteService;
 use crate::parts::BrokerParts;
 use crate::peers::newest;
@@ -37,11 +40,13 @@ use std::time::{Duration, Instant};
 use strobe_cluster::NodeRole;
 use strobe_cluster::kinds::targets::{self, TargetChange, TargetRecord};
 use strobe_discovery::FoundMachine;
+use strobe_store::RemoteSeries;
 
 struct CheckLoop {
     plane: Arc<PlaneHandle>,
     service: Arc<CheckService>,
     hosts: Arc<HostService>,
+    queries: Arc<QueryService>,
     writes: Arc<WriteService>,
     stopping: StopFlag,
     /// Decides what is due. It does no I/O itself.
@@ -53,9 +58,14 @@ struct CheckLoop {
     job_service: Arc<JobService>,
     for_all: Vec<AnyCheck>,
     labels: CheckLabelTable,
-    /// Identifies the state of the agreed targets that `labels` has.
+    known_checks: KnownChecks,
+    /// Identifies the state of the agreed targets that `labels` and `known_checks` have.
     labels_mark: Option<u128>,
     info_series: StandingSeries,
+    /// Set while queries may return series that the schedules do not know.
+    takeover: Option<CheckTakeover>,
+    /// Whether `takeover` is to have a turn.
+    is_takeover_due: bool,
     /// The origin of the times that `checks` is given.
     started_at: Instant,
     jobs: SyncSender<CheckJob>,
@@ -84,6 +94,7 @@ pub(crate) fn start(
         plane: Arc::clone(&parts.plane),
         service: Arc::clone(&services.checks),
         hosts: Arc::clone(&services.hosts),
+        queries: Arc::clone(&services.queries),
         writes: Arc::clone(&services.writes),
         stopping: parts.threads.stop_flag(),
         checks: HostChecks::new(parts.config.lookout.clone(), 0),
@@ -94,8 +105,11 @@ pub(crate) fn start(
         job_service: Arc::clone(&services.jobs),
         for_all: checks_for_all(&parts.config.settings).unwrap_or_default(),
         labels: CheckLabelTable::default(),
+        known_checks: KnownChecks::default(),
         labels_mark: None,
         info_series: StandingSeries::default(),
+        takeover: None,
+        is_takeover_due: false,
         started_at: now,
         jobs,
         job_queue: Arc::new(Mutex::new(job_queue)),
@@ -144,8 +158,9 @@ impl CheckLoop {
                     self.follow_hosts(self.targets_mark);
                 }
                 self.labels.add_to(&mut samples);
-                self.perform(CheckAction::Store(samples));
+                self.store(samples);
             }
+            self.end_inherited_series();
             self.service.publish_counts(self.probes.schedule.add_counts(self.checks.counts()));
         }
     }
@@ -206,8 +221,9 @@ impl CheckLoop {
             let mut samples = self.job_watch.turn(&self.job_service, wall_ms());
             samples.extend(self.info_series.take_samples(wall_ms()));
             if !samples.is_empty() {
-                self.perform(CheckAction::Store(samples));
+                self.store(samples);
             }
+            self.is_takeover_due = true;
         }
 
         let is_busy = self.has_targets || self.checks.config().finds();
@@ -222,6 +238,7 @@ impl CheckLoop {
         {
             self.labels_mark = mark;
             self.labels.set_targets(&targets, &self.for_all);
+            self.known_checks.set_targets(&targets, &self.for_all, self.now_ms());
         }
 
         let at_peers = self.hosts.at_peers();
@@ -251,11 +268,17 @@ impl CheckLoop {
             self.labels.hand_over();
             self.job_watch = JobWatch::default();
             self.info_series = StandingSeries::default();
+            self.takeover = None;
             return self.checks.hand_over(self.now_ms());
         }
 
         match self.plane.read(targets::targets) {
             Ok(mut targets) => {
+                if self.targets_mark.is_none() {
+                    self.takeover = Some(self.new_takeover());
+                    self.followed_at = None;
+                }
+
                 self.job_watch.set_targets(&targets);
                 targets.iter_mut().for_each(keep_what_runs);
                 self.agent_addresses.set_targets(&targets, !self.for_all.is_empty());
@@ -278,13 +301,50 @@ impl CheckLoop {
             CheckAction::Find => self.start_discovery(),
             CheckAction::Propose(found, method) => self.propose_machine(&found, method),
             CheckAction::Check(job) => self.submit_job(job),
-            CheckAction::Store(series) => {
-                let count = series.len();
-                if let Err(why) = self.writes.store(series) {
-                    log::warn!("cannot store {count} health check samples: {why}");
-                    self.checks.lost(count);
-                }
-            }
+            CheckAction::Store(series) => self.store(series),
+        }
+    }
+
+    fn store(&mut self, series: Vec<RemoteSeries>) {
+        if let Some(takeover) = &mut self.takeover {
+            takeover.inherited.note_written(&series);
+        }
+        self.commit(series);
+    }
+
+    fn commit(&mut self, series: Vec<RemoteSeries>) {
+        let count = series.len();
+        let Err(why) = self.writes.store(series) else { return };
+        log::warn!("cannot store {count} health check samples: {why}");
+        self.checks.lost(count);
+
+        // The schedules write an end only once, so a lost one has to be found as after a change of leader.
+        if self.targets_mark.is_some() {
+            let mut takeover = self.takeover.take().unwrap_or_else(|| self.new_takeover());
+            takeover.begin_again(monotonic());
+            self.takeover = Some(takeover);
+            self.job_watch.repeat_soon();
+            self.info_series.repeat_soon();
+        }
+    }
+
+    fn new_takeover(&self) -> CheckTakeover {
+        CheckTakeover::new(Arc::clone(&self.queries), monotonic())
+    }
+
+    fn end_inherited_series(&mut self) {
+        // An end would hide a result of the same series that is older, and not stored yet.
+        let is_current =
+            self.labels_mark == self.targets_mark && !self.probes.schedule.has_samples();
+        if !is_current || !std::mem::take(&mut self.is_takeover_due) {
+            return;
+        }
+        let Some(takeover) = &mut self.takeover else { return };
+
+        let ends = takeover.turn(&self.known_checks, monotonic());
+        self.takeover.take_if(|takeover| takeover.is_over(monotonic()));
+        if !ends.is_empty() {
+            self.commit(ends);
         }
     }
 

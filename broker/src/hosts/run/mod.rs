@@ -8,6 +8,7 @@ mod grants;
 pub(crate) mod liveness;
 pub(crate) mod probes;
 mod series_ends;
+mod takeover;
 pub(crate) mod token_claims;
 
 use super::HostServices;

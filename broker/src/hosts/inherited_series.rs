@@ -1,0 +1,270 @@
+//! Ends the series of checks that were written before this broker took over, and that it does not continue.
+//!
+//! The schedules end only what they have written themselves. They know nothing of a former leader or process, whose
+//! check may since have been removed, or have got other labels or another reason. This module does no I/O.
+
+use super::check_labels::{CheckKey, checks_of};
+use super::probes::{DOWN, STRIKES};
+use super::standing_series::{INFO, last_value};
+use crate::settings::check_spec::AnyCheck;
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::hash::{BuildHasher, Hash, RandomState};
+use strobe_cluster::kinds::targets::TargetRecord;
+use strobe_promql::NAME;
+use strobe_store::RemoteSeries;
+use strobe_wire::schema::{Labels, STALE};
+
+/// The machines and checks of the agreed state. Every broker follows them, since it may take over.
+#[derive(Debug, Default)]
+pub(super) struct KnownChecks {
+    /// An empty `check` stands for a machine's `strobe_target_info`.
+    running: BTreeSet<CheckKey>,
+    /// Each machine and site, with the time at which it left the agreed state.
+    names: BTreeMap<String, Option<u64>>,
+}
+
+/// A broker begins with a new one whenever it takes over.
+#[derive(Debug, Default)]
+pub(super) struct InheritedSeries {
+    /// The series that queries still return, each with the value that would end it.
+    found: Vec<(Labels, f64)>,
+    /// Hashes of the series that this broker has stored, and of their groups. There can be 200,000.
+    written: HashSet<u64>,
+    hasher: RandomState,
+}
+
+/// The series of one check that are written together, so that a new batch replaces all of the one before.
+#[derive(Hash)]
+enum SeriesGroup {
+    Info,
+    /// It stands until the new leader has counted its own strikes.
+    Verdict,
+    Result,
+}
+
+impl KnownChecks {
+    pub(super) fn set_targets(
+        &mut self,
+        targets: &[TargetRecord],
+        for_all: &[AnyCheck],
+        now_ms: u64,
+    ) {
+        self.names.retain(|_, left_ms| now_ms - *left_ms.get_or_insert(now_ms) < NAME_KEPT_MS);
+        self.names.extend(targets.iter().map(|target| (target.name.clone(), None)));
+
+        self.running.clear();
+        for target in targets.iter().filter(|target| target.retired_ms == 0) {
+            let checks = checks_of(target, for_all).into_iter();
+            let running = checks.filter(|(_, check)| !check.is_paused).map(|(label, _)| label);
+            let machine = (!target.is_only_checks()).then(String::new);
+            self.running.extend(running.chain(machine).map(|check| [target.name.clone(), check]));
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.names.is_empty()
+    }
+}
+
+impl InheritedSeries {
+    /// Takes the present value of every series of checks.
+    pub(super) fn set_found(&mut self, mut all: Vec<(Labels, f64)>, known: &KnownChecks) {
+        // Another installation may forward its checks here. They have other names, or labels that it adds to all.
+        all.retain(|(labels, _)| known.names.contains_key(key_of(labels)[0]));
+        let strikes = all.iter().filter(|(labels, _)| labels.value(NAME) == Some(STRIKES));
+        let foreign_marks: BTreeSet<Vec<_>> =
+            strikes.map(|(labels, _)| added_labels(labels)).filter(|it| !it.is_empty()).collect();
+        all.retain(|(labels, _)| {
+            !foreign_marks.iter().any(|mark| mark.iter().all(|label| labels.0.contains(label)))
+        });
+
+        let passing: BTreeSet<_> = all
+            .iter()
+            .filter(|(labels, value)| labels.value(NAME) == Some(STRIKES) && *value == 0.0)
+            .map(|(labels, _)| key_of(labels))
+            .collect();
+        let ends = all.iter().filter(|(labels, _)| !self.has_written(labels));
+        let ends = ends.filter_map(|(labels, value)| {
+            let last = last_value(labels);
+            let is_verdict = labels.value(NAME) == Some(DOWN);
+            if value.to_bits() != last.to_bits() {
+                Some((labels.clone(), last))
+            } else {
+                // No alert waits for the verdict of a passing check. Any other such 0 is an end already.
+                (is_verdict && passing.contains(&key_of(labels)))
+                    .then(|| (labels.clone(), f64::from_bits(STALE)))
+            }
+        });
+        self.found = ends.collect();
+    }
+
+    pub(super) fn note_written(&mut self, batch: &[RemoteSeries]) {
+        for RemoteSeries { labels, .. } in batch {
+            self.written.extend([self.hasher.hash_one(labels), self.group_hash(labels)]);
+        }
+    }
+
+    /// Returns the ends of the series whose check no longer runs, or has been stored without them.
+    pub(super) fn take_ends(&mut self, known: &KnownChecks, wall_ms: i64) -> Vec<RemoteSeries> {
+        let mut found = std::mem::take(&mut self.found);
+        found.retain(|(labels, _)| !self.has_written(labels));
+        let ended = found.extract_if(.., |(labels, _)| {
+            self.written.contains(&self.group_hash(labels))
+                || !known.running.contains(&key_of(labels).map(str::to_owned))
+        });
+        let ends = ended
+            .map(|(labels, last)| RemoteSeries { labels, samples: vec![(wall_ms, last)] })
+            .collect();
+        self.found = found;
+        ends
+    }
+
+    fn has_written(&self, labels: &Labels) -> bool {
+        self.written.contains(&self.hasher.hash_one(labels))
+    }
+
+    fn group_hash(&self, labels: &Labels) -> u64 {
+        let group = match labels.value(NAME) {
+            Some(INFO) => SeriesGroup::Info,
+            Some(DOWN) => SeriesGroup::Verdict,
+            _ => SeriesGroup::Result,
+        };
+        self.hasher.hash_one((group, key_of(labels)))
+    }
+}
+
+fn key_of(labels: &Labels) -> [&str; 2] {
+    ["instance", "check"].map(|name| labels.value(name).unwrap_or_default())
+}
+
+/// Returns the labels beyond those that a broker gives `strobe_check_strikes`.
+fn added_labels(labels: &Labels) -> Vec<(String, String)> {
+    let is_own = |name: &str| [NAME, "check", "instance", "job"].contains(&name);
+    labels.0.iter().filter(|(name, _)| !is_own(name)).cloned().collect()
+}
+
+/// Longer than a query looks back for the series of a removed name.
+const NAME_KEPT_MS: u64 = 600_000;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::hosts::checks::labels;
+    use crate::hosts::probes::REASON;
+
+    const CHECK: &str = "tcp:22";
+
+    fn series(metric: &str, more: &[(&str, &str)]) -> Labels {
+        labels(metric, &[&[("instance", "db"), ("check", CHECK)], more].concat())
+    }
+
+    fn machine(checks: &[&str]) -> TargetRecord {
+        let checks = checks.iter().map(ToString::to_string).collect();
+        TargetRecord { name: "db".into(), checks, ..TargetRecord::default() }
+    }
+
+    fn known(states: &[&[TargetRecord]]) -> KnownChecks {
+        let mut known = KnownChecks::default();
+        states.iter().for_each(|targets| known.set_targets(targets, &[], 0));
+        known
+    }
+
+    fn failing() -> Vec<(Labels, f64)> {
+        vec![
+            (series(DOWN, &[]), 1.0),
+            (series(INFO, &[("team", "shop")]), 1.0),
+            (series(REASON, &[("reason", "refused")]), 1.0),
+            (series(STRIKES, &[]), 3.0),
+        ]
+    }
+
+    fn batch(all: &[Labels]) -> Vec<RemoteSeries> {
+        let one =
+            |labels: &Labels| RemoteSeries { labels: labels.clone(), samples: vec![(1, 1.0)] };
+        all.iter().map(one).collect()
+    }
+
+    fn ends(inherited: &mut InheritedSeries, known: &KnownChecks) -> String {
+        let ends = inherited.take_ends(known, 2).into_iter().map(|end| {
+            let name = end.labels.value(NAME).unwrap().trim_start_matches("strobe_check_");
+            format!("{name}={}", end.samples[0].1)
+        });
+        Vec::from_iter(ends).join(" ")
+    }
+
+    #[test]
+    fn all_series_of_a_check_end_once_it_no_longer_runs() {
+        let running = [machine(&[CHECK])];
+        let paused = AnyCheck { is_paused: true, ..CHECK.parse().unwrap() }.to_string();
+        let retired = TargetRecord { retired_ms: 1, ..machine(&[CHECK]) };
+        for after in [vec![], vec![machine(&[])], vec![machine(&[&paused])], vec![retired]] {
+            let mut inherited = InheritedSeries::default();
+            inherited.set_found(failing(), &known(&[&running]));
+            assert_eq!(ends(&mut inherited, &known(&[&running])), "");
+
+            let known = known(&[&running, &after]);
+            assert_eq!(ends(&mut inherited, &known), "down=0 info=0 reason=NaN strikes=NaN");
+            assert_eq!(ends(&mut inherited, &known), "");
+        }
+    }
+
+    #[test]
+    fn a_new_batch_replaces_its_group_whether_it_comes_before_or_after_the_search() {
+        let known = known(&[&[machine(&[CHECK])]]);
+        for (written, wanted) in [
+            (vec![series(STRIKES, &[]), series(REASON, &[("reason", "refused")])], ""),
+            (vec![series(STRIKES, &[]), series(REASON, &[("reason", "timeout")])], "reason=NaN"),
+            (vec![series(STRIKES, &[]), series(DOWN, &[])], "reason=NaN"),
+            (vec![series(INFO, &[("team", "shop")])], ""),
+            (vec![series(INFO, &[("team", "pay")])], "info=0"),
+        ] {
+            for is_search_first in [true, false] {
+                let mut inherited = InheritedSeries::default();
+                for is_search in [is_search_first, !is_search_first] {
+                    if is_search {
+                        inherited.set_found(failing(), &known);
+                    } else {
+                        inherited.note_written(&batch(&written));
+                    }
+                }
+                assert_eq!(ends(&mut inherited, &known), wanted, "{written:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_last_zero_stays_unless_it_is_the_verdict_of_a_passing_check() {
+        let known = known(&[&[machine(&[])]]);
+        for (strikes, wanted) in
+            [(None, ""), (Some(1.0), "strikes=NaN"), (Some(0.0), "down=NaN strikes=NaN")]
+        {
+            let mut found = vec![(series(DOWN, &[]), 0.0), (series(INFO, &[]), 0.0)];
+            found.extend(strikes.map(|value| (series(STRIKES, &[]), value)));
+            let mut inherited = InheritedSeries::default();
+            inherited.set_found(found, &known);
+            assert_eq!(ends(&mut inherited, &known), wanted);
+        }
+    }
+
+    #[test]
+    fn the_checks_of_another_installation_are_left_alone() {
+        let mut found = vec![(labels(DOWN, &[("instance", "theirs"), ("check", CHECK)]), 1.0)];
+        found.extend([DOWN, INFO, STRIKES].map(|name| (series(name, &[("site", "east")]), 1.0)));
+        found.push((series(STRIKES, &[]), 1.0));
+
+        let known = known(&[&[machine(&[])]]);
+        let mut inherited = InheritedSeries::default();
+        inherited.set_found(found, &known);
+        let ended = inherited.take_ends(&known, 2).into_iter().map(|end| end.labels);
+        assert_eq!(Vec::from_iter(ended), [series(STRIKES, &[])]);
+    }
+
+    #[test]
+    fn a_removed_name_is_forgotten_after_its_series() {
+        let mut known = known(&[&[machine(&[])], &[]]);
+        known.set_targets(&[], &[], NAME_KEPT_MS - 1);
+        assert!(!known.is_empty());
+        known.set_targets(&[], &[], NAME_KEPT_MS);
+        assert!(known.is_empty());
+    }
+}

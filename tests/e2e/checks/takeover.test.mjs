@@ -1,0 +1,132 @@
+// After any change of the broker that runs the checks, their series are those of a broker that was never interrupted.
+
+import { after, before, describe, test } from "node:test";
+import { result } from "../prometheus3/support/client.mjs";
+import { startBroker, startCluster, stopAll, until } from "../prometheus3/support/servers.mjs";
+import { issue } from "./support/certificates.mjs";
+import { addCheck, CHECK_TIMING, isDown, isUp, untilListed } from "./support/checks.mjs";
+import { startSite } from "./support/sites.mjs";
+
+after(stopAll);
+
+const certificate = issue("server", "Shop");
+/** Those whose values do not differ between two brokers. */
+const COMPARED_VALUES = /^strobe_check_(down|info|strikes)$/;
+
+async function seriesOf(broker) {
+  const all = await result(broker, '{job="strobe-check"}');
+  return all.map(({ metric, value }) => {
+    const labels = Object.entries(metric).sort().join(" ");
+    return COMPARED_VALUES.test(metric.__name__) ? `${labels} = ${value[1]}` : labels;
+  });
+}
+
+async function untilSameSeries(broker, reference) {
+  let difference;
+  await until("the series are those of the reference", async () => {
+    const [found, wanted] = await Promise.all([seriesOf(broker).catch(() => []), seriesOf(reference)]);
+    const only = (lines, others) => lines.filter((line) => !others.includes(line));
+    difference = { extra: only(found, wanted), missing: only(wanted, found) };
+    return difference.extra.length + difference.missing.length === 0;
+  }).catch((error) => {
+    throw new Error(`${error.message}: ${JSON.stringify(difference, null, 1)}`);
+  });
+}
+
+/** A site for each change that a check can have. */
+async function startSites() {
+  const site = await startSite(certificate);
+  site.status = 503;
+  const [url, switched, dead] = ["/", "/switched", "/status/500"].map((path) => site.url(path));
+  const add = (broker, host, check, team) =>
+    addCheck(broker, host, check, { pin: certificate.sha256, label: `team=${team}` });
+
+  const addAll = async (broker) => {
+    for (const [host, check] of Object.entries({ relabelled: url, removed: url, paused: url, dead, switched })) {
+      await add(broker, host, check, "shop");
+      await untilListed(broker, host, check === url ? isUp : isDown);
+    }
+    await broker.command("hosts", "add", "machine", "--group=old");
+
+    // An idle follower reads the checks every 5 s.
+    const count = 'count_over_time(strobe_check_strikes{instance="switched"}[1h]) > 7';
+    await until("the checks have run for a while", async () => (await result(broker, count)).length > 0);
+  };
+
+  // All at once and at the first chance, so that they precede the new leader's first results.
+  const editAll = (broker) =>
+    Promise.all(
+      [
+        () => add(broker, "relabelled", url, "pay"),
+        () => broker.command("checks", "remove", url, "--host=removed"),
+        () => broker.command("checks", "remove", dead, "--host=dead"),
+        () => broker.command("checks", "pause", url, "--host=paused"),
+        () => broker.command("hosts", "add", "machine", "--group=new"),
+      ].map((edit) =>
+        // An edit whose answer was lost finds its check gone at the next attempt.
+        until("the edit is taken", () =>
+          edit().then(
+            () => true,
+            (error) => /no check/.test(error.message),
+          ),
+        ),
+      ),
+    );
+  return { site, addAll, editAll };
+}
+
+const leaderOf = (cluster) =>
+  until("a broker leads", async () => {
+    const views = await Promise.all(cluster.map((broker) => broker.get("cluster")));
+    return cluster[views.findIndex((view) => view.leader === view.broker)];
+  });
+
+describe("a check's old series end", { concurrency: true }, () => {
+  const absences = {
+    killed: async (leader, act) => {
+      await leader.kill();
+      await act();
+      await leader.restart();
+    },
+    frozen: (leader, act) => leader.pauseDuring(act),
+  };
+
+  for (const [name, causeAbsence] of Object.entries(absences)) {
+    describe(`if it changes while the leader is ${name}`, () => {
+      let cluster;
+      let reference;
+      before(async () => {
+        [cluster, reference] = await Promise.all([startCluster(CHECK_TIMING, {}, 3), startBroker(CHECK_TIMING)]);
+      });
+
+      test("also once the former leader is back", async () => {
+        const { site, addAll, editAll } = await startSites();
+        const leader = await leaderOf(cluster);
+        const survivor = cluster.find((broker) => broker !== leader);
+        await Promise.all([leader, reference].map(addAll));
+
+        await causeAbsence(leader, async () => {
+          site.status = 502;
+          await Promise.all([survivor, reference].map(editAll));
+        });
+        await untilListed(reference, "switched", (row) => row.reason === "status 502");
+
+        // Until then, an answer may lack the series in question.
+        await untilListed(leader, "switched", (row) => row.reason === "status 502");
+        for (const broker of [leader, survivor]) await untilSameSeries(broker, reference);
+      });
+    });
+  }
+
+  test("if its reason changes while a single broker restarts", async () => {
+    const { site, addAll } = await startSites();
+    const [broker, reference] = await Promise.all([startBroker(CHECK_TIMING), startBroker(CHECK_TIMING)]);
+    await Promise.all([broker, reference].map(addAll));
+
+    await broker.kill();
+    site.status = 502;
+    await broker.restart();
+    await untilListed(reference, "switched", (row) => row.reason === "status 502");
+    await untilSameSeries(broker, reference);
+  });
+});
