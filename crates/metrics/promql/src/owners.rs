@@ -79,12 +79,12 @@ impl SeriesOwners {
         let mut writers = Vec::new();
         let mut kept_names = Vec::new();
         for (index, scope) in self.scopes.iter().enumerate() {
-            let is_writer = scope.allows_labels(series);
-            writers.extend(is_writer.then_some(index));
-
-            // A series that is outside `team!="bank"` would enter it by losing its label.
-            if is_writer || scope.allows_labels(&SeriesLabels::default()) {
+            if scope.allows_labels(series) {
+                writers.push(index);
                 kept_names.extend(tested_names(scope).cloned());
+            } else {
+                // A series that is outside `team!="bank"` would enter it by losing its label.
+                kept_names.extend(scope.excluding_names(series));
             }
         }
         SeriesOwner { writers, labels: series.only(&kept_names) }
@@ -142,4 +142,37 @@ impl SeriesOwner {
 
 fn tested_names(scope: &LabelScope) -> impl Iterator<Item = &String> {
     scope.matchers().iter().map(|matcher| &matcher.name).filter(|name| *name != NAME)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Otherwise two owners' results could become one, and a writer would have a say about another's.
+    #[test]
+    fn a_result_has_the_writers_of_its_series_whatever_it_is_grouped_by() {
+        let names = ["a", "b", "c"].map(str::to_owned);
+        let digits = |number: usize| [number % 3, number / 3 % 3, number / 9];
+        let scope = |number: usize| {
+            let tests = names.iter().zip(digits(number)).filter(|(_, digit)| *digit != 0);
+            let tests = tests.map(|(name, digit)| format!("{name}{}\"x\"", ["", "=", "!="][digit]));
+            LabelScope::parse(&Vec::from_iter(tests).join(",")).unwrap()
+        };
+
+        for (first, second) in (1..27).flat_map(|first| (1..=first).map(move |it| (first, it))) {
+            let owners = SeriesOwners::new([first, second].map(scope));
+            for values in (0..27).map(digits) {
+                let pairs = names.iter().zip(values).filter(|(_, digit)| *digit != 0);
+                let series = SeriesLabels::from_pairs(
+                    pairs.map(|(name, digit)| (name.clone(), ["", "x", "y"][digit].to_owned())),
+                );
+                let owner = owners.owner_of(&series);
+                for grouping in [&names[..0], &names[..1], &names[1..], &names[2..], &names[..2]] {
+                    let result = owner.mark(series.only(grouping));
+                    let writers = owners.owner_of(&result).writers;
+                    assert_eq!(writers, owner.writers, "{series} by {grouping:?}, {owners:?}");
+                }
+            }
+        }
+    }
 }

@@ -88,6 +88,21 @@ impl LabelScope {
         })
     }
 
+    /// Returns the labels that keep a series out of the scope, unless it would stay outside without them too.
+    pub(crate) fn excluding_names(&self, labels: &SeriesLabels) -> Vec<String> {
+        let mut names = Vec::new();
+        for (index, matcher) in self.matchers().iter().enumerate() {
+            if matcher.name == NAME || self.holds(index, |name| Some(labels.value(name))) {
+                continue;
+            }
+            if !self.holds(index, |_| None) {
+                return Vec::new();
+            }
+            names.push(matcher.name.clone());
+        }
+        names
+    }
+
     /// Returns whether a host is in the scope, by its `instance`, its `job` and the labels of its agent.
     #[must_use]
     pub fn allows_host(&self, host: &Hello) -> bool {

@@ -46,6 +46,29 @@ fn the_lines_of_a_limited_writer_make_alerts_and_excerpts_of_their_own() {
 }
 
 #[test]
+fn a_writer_whose_scope_excludes_a_team_cannot_add_to_its_alert_or_excerpt() {
+    let rule = rule_of("keyword: {contains: panic, within: 1m, by: instance}");
+    let scope = LabelScope::parse(r#"instance=~"db.*", team!="bank""#).unwrap();
+    let owners = SeriesOwners::new([scope]);
+    let mut store = empty_store();
+    log(&mut store, r#"{service_name="s",instance="db",team="bank"}"#, 100, b"panic of the bank");
+    log(&mut store, r#"{service_name="s",instance="db"}"#, 200, b"panic of the writer");
+
+    let at_ms = START_MS + 1_000;
+    let engine = store.engine(at_ms);
+    let mut watch = KeywordWatch::default();
+    watch.set_owners(owners.clone());
+    let samples = watch.evaluate(&rule, &engine, at_ms).unwrap().samples;
+    let alert = samples.iter().find(|sample| sample.labels.value("team") == "bank").unwrap();
+    assert_eq!(alert.value.to_string(), "1");
+
+    let series = alert.labels.iter().collect();
+    let origin = RuleOrigin { series, active_ms: at_ms, ..RuleOrigin::default() };
+    let excerpt = LogExcerpt::of_owned(&rule, &origin, &engine, 9, &owners).unwrap();
+    assert_eq!(Vec::from_iter(excerpt.lines.iter().map(|line| &line.text)), ["panic of the bank"]);
+}
+
+#[test]
 fn only_a_gap_that_no_limited_writer_could_have_sent_holds_alerts_or_shows_in_excerpts() {
     let rule = rule_of("keyword: {contains: panic, within: 1m, by: instance}");
     for (scope, team, counts) in [
