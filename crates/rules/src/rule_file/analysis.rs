@@ -233,6 +233,21 @@ fn is_scalar(expr: &Expr) -> bool {
     expr.value_type() == ValueType::Scalar
 }
 
+/// Returns the operands of `a or b or …` that have no short range, joined again. Returns `None` if all have one.
+pub(super) fn alternatives_without_short_range(expr: &Expr) -> Option<String> {
+    match without_parens(expr) {
+        // With `on` or `ignoring`, a series on the left hides others on the right.
+        Expr::Binary(it)
+            if it.op.id() == tokens::T_LOR
+                && it.modifier.as_ref().is_none_or(|modifier| modifier.matching.is_none()) =>
+        {
+            let kept = [&it.lhs, &it.rhs].map(|side| alternatives_without_short_range(side));
+            kept.into_iter().flatten().reduce(|left, right| format!("({left}) or ({right})"))
+        }
+        other => (ExpressionFacts::of(other).short_reach_ms == 0).then(|| other.to_string()),
+    }
+}
+
 fn without_parens(expr: &Expr) -> &Expr {
     match expr {
         Expr::Paren(paren) => without_parens(&paren.expr),

@@ -12,6 +12,8 @@ use promql_parser::parser::Expr;
 pub(crate) struct EndCondition {
     pub(crate) query: String,
     pub(crate) facts: ExpressionFacts,
+    /// The alternatives of `query` that a brief gap in the data cannot make true.
+    pub(crate) gap_proof_query: Option<String>,
 }
 
 /// Other alerts, during which one of this rule does not begin.
@@ -36,9 +38,10 @@ impl EndCondition {
                 return Err(node.problem("with `bool`, the end would always hold; remove it"));
             }
             let facts = ExpressionFacts::of(&expr);
+            let gap_proof_query = super::analysis::alternatives_without_short_range(&expr);
             strobe_promql::check_evaluable(expr)
                 .map_err(|why| node.problem(format!("in the expression, {why}")))?;
-            Ok(Self { query, facts })
+            Ok(Self { query, facts, gap_proof_query })
         })
     }
 }

@@ -11,6 +11,7 @@ use std::cell::OnceCell;
 pub(super) struct EndEvidence {
     ended: OnceCell<Result<SubsetIndex<()>, String>>,
     present: OnceCell<Result<SubsetIndex<()>, String>>,
+    ended_despite_gap: OnceCell<Result<SubsetIndex<()>, String>>,
 }
 
 /// What `ends_when` says of one alert.
@@ -45,6 +46,21 @@ impl EndEvidence {
             None => true,
         };
         Ok(Some(if is_present { EndState::NotSeen } else { EndState::NoData }))
+    }
+
+    /// Returns whether a part of `ends_when` holds that a brief gap in the data cannot have made true.
+    pub(super) fn is_seen_despite_gap(
+        &self,
+        rule: &RuleDefinition,
+        alert: &ActiveAlert,
+        round: &mut EvaluationRound<'_>,
+    ) -> bool {
+        let query = rule.end.as_ref().and_then(|end| end.gap_proof_query.as_ref());
+        let Some(query) = query else { return false };
+
+        // After a failure the alert only waits until the gap has left the range.
+        let answer = self.ended_despite_gap.get_or_init(|| ask(query, rule, round));
+        answer.as_ref().is_ok_and(|index| index.subsets_of(&alert.series).next().is_some())
     }
 
     /// Returns why `ends_when` has failed in this round.

@@ -250,3 +250,15 @@ fn mistakes_in_an_end_a_grace_and_a_deferral_are_pointed_out() {
     let warnings = crate::rule_file::check_together(&[file]);
     assert!(matches!(&warnings[..], [only] if only.contains("HostLots")), "{warnings:?}");
 }
+
+/// A restart must not outlast an end that is there for only a few minutes.
+#[test]
+fn an_end_that_needs_no_range_is_seen_right_after_a_restart() {
+    let end = "z == 0 or (rate(y[2m]) < 5 or w == 0)";
+    let keys = format!("ends_when: '{end}'");
+    let new = AlertStory::new(&format!("expr: x > 9, {keys}"));
+    let mut story = restart(AlertStory::firing(&keys), new, 40);
+    let by_range = format!("up: a=1; {end}: a=3");
+    story.step(41, &by_range, "a unknown: its range includes a restart or a failover");
+    story.step(42, &format!("{by_range}; (z == 0) or (w == 0): a=0"), "a resolved");
+}

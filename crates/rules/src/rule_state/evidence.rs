@@ -154,19 +154,26 @@ impl<'a> EvidenceGatherer<'a> {
         alert: &ActiveAlert,
         round: &mut EvaluationRound<'_>,
     ) -> AbsenceVerdict {
-        // However short a restart was, a rate or a count over its gap is too small.
-        let spans_restart = !round.ignores_missing_data()
-            && self
-                .rule
-                .all_facts()
-                .any(|facts| alert.was_restored_within(facts.short_reach_ms, round.now_ms));
         match self.judge_data(alert, round) {
-            AbsenceVerdict::Cleared if spans_restart => AbsenceVerdict::Unknown(
+            AbsenceVerdict::Cleared if self.spans_restart(alert, round) => AbsenceVerdict::Unknown(
                 DoubtCause::Outage,
                 "its range includes a restart or a failover".to_owned(),
             ),
             verdict => verdict,
         }
+    }
+
+    /// Returns whether an alert may look cleared only because of a restart. However short that was, a rate or a count
+    /// over its gap is too small.
+    fn spans_restart(&self, alert: &ActiveAlert, round: &mut EvaluationRound<'_>) -> bool {
+        if round.ignores_missing_data() {
+            return false;
+        }
+        let now_ms = round.now_ms;
+        let end_reach_ms = self.rule.end.as_ref().map_or(0, |end| end.facts.short_reach_ms);
+        alert.was_restored_within(self.rule.facts.short_reach_ms, now_ms)
+            || alert.was_restored_within(end_reach_ms, now_ms)
+                && !self.end.is_seen_despite_gap(self.rule, alert, round)
     }
 
     /// Returns why `ends_when` has failed in this round.

@@ -139,6 +139,24 @@ fn a_restart_a_gap_in_all_data_and_a_reload_change_nothing() {
     });
 }
 
+#[test]
+fn the_alert_of_a_removed_check_resolves_however_often_the_broker_restarts() {
+    let file = RuleFile::parse(DEFAULT_RULES_NAME, DEFAULT_RULES.as_bytes()).unwrap();
+    let group = group_of(&file, "CheckFailing").unwrap();
+    let states = RuleStates::read_all().into_iter().find(|it| it.rule == "CheckFailing").unwrap();
+    let zeros = states.faulty.series.keys().map(|it| (it.clone(), SeriesCourse::Constant(0.0)));
+    let removed = PartState { series: zeros.collect(), line: None };
+    let nothing = PartState { series: [].into(), line: None };
+
+    let mut player = CoursePlayer::new(&group, &states.healthy);
+    player.play(&states.faulty, states.fires_within_ms).restart(&group, 0);
+    player.play(&removed, MINUTE_MS);
+    for _ in 0..4 {
+        player.restart(&group, 0).play(&nothing, 2 * MINUTE_MS);
+    }
+    assert_eq!(player.heard(), "+-");
+}
+
 /// An alert with the same labels keeps its acknowledgement and its silences.
 #[test]
 fn an_upgrade_from_the_last_release_resolves_nothing() {
