@@ -14,6 +14,8 @@ use strobe_promql::NAME;
 use strobe_store::RemoteSeries;
 use strobe_wire::schema::{Labels, STALE};
 
+pub(super) type SeriesValues = BTreeMap<Labels, f64>;
+
 /// The machines and checks of the agreed state. Every broker follows them, since it may take over.
 #[derive(Debug, Default)]
 pub(super) struct KnownChecks {
@@ -27,7 +29,7 @@ pub(super) struct KnownChecks {
 #[derive(Debug, Default)]
 pub(super) struct InheritedSeries {
     /// The series that queries still return, each with the value that would end it.
-    found: Vec<(Labels, f64)>,
+    found: SeriesValues,
     /// Hashes of the series that this broker has stored, and of their groups. There can be 200,000.
     written: HashSet<u64>,
     hasher: RandomState,
@@ -68,19 +70,19 @@ impl KnownChecks {
 
 impl InheritedSeries {
     /// Takes the present value of every series of checks.
-    pub(super) fn set_found(&mut self, mut all: Vec<(Labels, f64)>, known: &KnownChecks) {
+    pub(super) fn set_found(&mut self, mut all: SeriesValues, known: &KnownChecks) {
         // Another installation may forward its checks here. They have other names, or labels that it adds to all.
-        all.retain(|(labels, _)| known.names.contains_key(key_of(labels)[0]));
+        all.retain(|labels, _| known.names.contains_key(key_of(labels)[0]));
         let strikes = all.iter().filter(|(labels, _)| labels.value(NAME) == Some(STRIKES));
-        let foreign_marks: BTreeSet<Vec<_>> =
-            strikes.map(|(labels, _)| added_labels(labels)).filter(|it| !it.is_empty()).collect();
-        all.retain(|(labels, _)| {
-            !foreign_marks.iter().any(|mark| mark.iter().all(|label| labels.0.contains(label)))
+        let foreign_marks: BTreeSet<Labels> =
+            strikes.map(|(labels, _)| added_labels(labels)).filter(|it| !it.0.is_empty()).collect();
+        all.retain(|labels, _| {
+            !foreign_marks.iter().any(|mark| mark.0.iter().all(|label| labels.0.contains(label)))
         });
 
         let passing: BTreeSet<_> = all
             .iter()
-            .filter(|(labels, value)| labels.value(NAME) == Some(STRIKES) && *value == 0.0)
+            .filter(|(labels, value)| labels.value(NAME) == Some(STRIKES) && **value == 0.0)
             .map(|(labels, _)| key_of(labels))
             .collect();
         let ends = all.iter().filter(|(labels, _)| !self.has_written(labels));
@@ -107,8 +109,8 @@ impl InheritedSeries {
     /// Returns the ends of the series whose check no longer runs, or has been stored without them.
     pub(super) fn take_ends(&mut self, known: &KnownChecks, wall_ms: i64) -> Vec<RemoteSeries> {
         let mut found = std::mem::take(&mut self.found);
-        found.retain(|(labels, _)| !self.has_written(labels));
-        let ended = found.extract_if(.., |(labels, _)| {
+        found.retain(|labels, _| !self.has_written(labels));
+        let ended = found.extract_if(.., |labels, _| {
             self.written.contains(&self.group_hash(labels))
                 || !known.running.contains(&key_of(labels).map(str::to_owned))
         });
@@ -138,9 +140,9 @@ fn key_of(labels: &Labels) -> [&str; 2] {
 }
 
 /// Returns the labels beyond those that a broker gives `strobe_check_strikes`.
-fn added_labels(labels: &Labels) -> Vec<(String, String)> {
+fn added_labels(labels: &Labels) -> Labels {
     let is_own = |name: &str| [NAME, "check", "instance", "job"].contains(&name);
-    labels.0.iter().filter(|(name, _)| !is_own(name)).cloned().collect()
+    Labels(labels.0.iter().filter(|(name, _)| !is_own(name)).cloned().collect())
 }
 
 /// Longer than a query looks back for the series of a removed name.
@@ -169,13 +171,13 @@ mod tests {
         known
     }
 
-    fn failing() -> Vec<(Labels, f64)> {
-        vec![
+    fn failing() -> SeriesValues {
+        SeriesValues::from([
             (series(DOWN, &[]), 1.0),
             (series(INFO, &[("team", "shop")]), 1.0),
             (series(REASON, &[("reason", "refused")]), 1.0),
             (series(STRIKES, &[]), 3.0),
-        ]
+        ])
     }
 
     fn batch(all: &[Labels]) -> Vec<RemoteSeries> {
@@ -241,7 +243,7 @@ mod tests {
             let mut found = vec![(series(DOWN, &[]), 0.0), (series(INFO, &[]), 0.0)];
             found.extend(strikes.map(|value| (series(STRIKES, &[]), value)));
             let mut inherited = InheritedSeries::default();
-            inherited.set_found(found, &known);
+            inherited.set_found(found.into_iter().collect(), &known);
             assert_eq!(ends(&mut inherited, &known), wanted);
         }
     }
@@ -254,7 +256,7 @@ mod tests {
 
         let known = known(&[&[machine(&[])]]);
         let mut inherited = InheritedSeries::default();
-        inherited.set_found(found, &known);
+        inherited.set_found(found.into_iter().collect(), &known);
         let ended = inherited.take_ends(&known, 2).into_iter().map(|end| end.labels);
         assert_eq!(Vec::from_iter(ended), [series(STRIKES, &[])]);
     }

@@ -267,14 +267,19 @@ impl MachineService {
             let before = self.target(name)?;
             let after = change(before.clone())?;
             let ended_jobs = self.prepare_jobs(before.as_ref(), after.as_ref())?;
+            let is_removal = after.is_none();
             let command = match after {
                 after if may_be_conditional => TargetChange::replace(before.as_ref(), after),
                 Some(after) => TargetChange::put(after),
                 None => TargetChange::remove(name),
             };
             if self.plane.propose_unless_outdated(command)? {
-                // An idle check loop would take seconds to notice by itself.
-                self.checks.send(CheckMessage::TargetsChanged);
+                if is_removal {
+                    self.checks.end_series_of_removed_name();
+                } else {
+                    // An idle check loop would take seconds to notice by itself.
+                    self.checks.send(CheckMessage::TargetsChanged);
+                }
                 return ended_jobs
                     .into_iter()
                     .try_for_each(|job| self.jobs.propose(JobChange::Remove(job)));

@@ -1,5 +1,6 @@
 // After any change of the broker that runs the checks, their series are those of a broker that was never interrupted.
 
+import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { result } from "../prometheus3/support/client.mjs";
 import { startBroker, startCluster, stopAll, until } from "../prometheus3/support/servers.mjs";
@@ -128,5 +129,18 @@ describe("a check's old series end", { concurrency: true }, () => {
     await broker.restart();
     await untilListed(reference, "switched", (row) => row.reason === "status 502");
     await untilSameSeries(broker, reference);
+  });
+
+  test("if a single broker is killed right after the removal", async () => {
+    const url = (await startSite()).url();
+    const broker = await startBroker(CHECK_TIMING);
+    for (const host of ["first", "second", "third"]) {
+      await addCheck(broker, host, url);
+      await untilListed(broker, host, isUp);
+      await broker.command("checks", "remove", url, `--host=${host}`);
+      await broker.kill();
+      await broker.restart();
+      assert.deepEqual(await result(broker, '{job="strobe-check"} != 0'), []);
+    }
   });
 });

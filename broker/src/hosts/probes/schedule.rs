@@ -111,7 +111,7 @@ impl ProbeSchedule {
             self.samples.extend(others.map(|sample| stale(sample, id, wall_ms)));
             self.samples
                 .extend(is_failing.then(|| ProbeSample::new(DOWN, 0.0).series(id, wall_ms, 0.0)));
-            // After a restart nobody would know the name of a removed site.
+            // Whoever has removed the check waits for these.
             self.flush_ms = now_ms;
         }
         self.scan_ms = Some(now_ms);

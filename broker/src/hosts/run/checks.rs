@@ -34,7 +34,7 @@ use crate::settings::host_checks::checks_for_all;
 use crate::system::clock::{elapsed_ms, monotonic, wall_ms};
 use crate::system::error::BrokerError;
 use crate::system::threads::{StopFlag, spawn};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use strobe_cluster::NodeRole;
@@ -66,6 +66,8 @@ struct CheckLoop {
     takeover: Option<CheckTakeover>,
     /// Whether `takeover` is to have a turn.
     is_takeover_due: bool,
+    /// Dropping one tells that this pass of the loop has stored its samples.
+    awaited_removals: Vec<Sender<()>>,
     /// The origin of the times that `checks` is given.
     started_at: Instant,
     jobs: SyncSender<CheckJob>,
@@ -110,6 +112,7 @@ pub(crate) fn start(
         info_series: StandingSeries::default(),
         takeover: None,
         is_takeover_due: false,
+        awaited_removals: Vec::new(),
         started_at: now,
         jobs,
         job_queue: Arc::new(Mutex::new(job_queue)),
@@ -161,6 +164,7 @@ impl CheckLoop {
                 self.store(samples);
             }
             self.end_inherited_series();
+            self.awaited_removals.clear();
             self.service.publish_counts(self.probes.schedule.add_counts(self.checks.counts()));
         }
     }
@@ -194,6 +198,14 @@ impl CheckLoop {
                 self.checks.found_all(self.now_ms());
             }
             CheckMessage::TargetsChanged => self.refresh_at = monotonic(),
+            CheckMessage::NameRemoved(sender) => {
+                self.refresh_at = monotonic();
+                // A follower stores nothing, and need not keep the caller waiting.
+                if self.targets_mark.is_some() {
+                    self.followed_at = None;
+                    self.awaited_removals.push(sender);
+                }
+            }
             CheckMessage::DiscoverNow => {
                 self.refresh_at = monotonic();
                 self.checks.find_now();

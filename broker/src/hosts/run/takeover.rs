@@ -3,7 +3,7 @@
 //! The former leader may go on writing for a moment, and its samples may be out of reach until it is back.
 
 use crate::hosts::checks::JOB;
-use crate::hosts::inherited_series::{InheritedSeries, KnownChecks};
+use crate::hosts::inherited_series::{InheritedSeries, KnownChecks, SeriesValues};
 use crate::metrics::query_service::QueryService;
 use crate::system::clock::wall_ms;
 use crate::system::threads::{join, spawn};
@@ -34,7 +34,7 @@ struct RunningSearch {
 }
 
 struct FoundSeries {
-    values: Vec<(Labels, f64)>,
+    values: SeriesValues,
     is_whole: bool,
 }
 
