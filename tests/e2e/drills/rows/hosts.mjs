@@ -9,6 +9,7 @@ import { firing, resolved } from "../support/timeline.mjs";
 
 const WEB_1 = { instance: "web-1" };
 const MINUTE_S = 60;
+const MOUNTS_READ_WITHIN_MS = 40_000;
 
 /** @type {import("../table.mjs").Row[]} */
 export const HOST_ROWS = [
@@ -72,7 +73,7 @@ export const HOST_ROWS = [
   {
     name: "host-disk-full",
     setups: ["strobe-1"],
-    minutes: 4,
+    minutes: 5,
     options: { hasFakeClock: true },
     allowed: FAST_CLOCK_ALERTS,
     async run(installation, step) {
@@ -88,7 +89,14 @@ export const HOST_ROWS = [
         expect: [firing("DiskFull", 10 * MINUTE_S, labels)],
         lastsS: 18 * MINUTE_S,
       });
-      await step("an error makes it read-only", () => disk.causeError(), {
+
+      // The kernel signals no such error. The agent finds it by a timer that a fast clock does not speed up.
+      const causeError = () => {
+        clock.slowDown();
+        disk.causeError();
+        setTimeout(() => clock.speedUp(), MOUNTS_READ_WITHIN_MS);
+      };
+      await step("an error makes it read-only", causeError, {
         expect: [firing("FilesystemReadOnly", 10 * MINUTE_S, labels)],
         lastsS: 25 * MINUTE_S,
       });
