@@ -5,9 +5,8 @@ use super::probes::{ProbeJob, ProbeResult};
 use crate::system::threads::lock;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::mpsc::{Sender, channel};
+use std::sync::mpsc::Sender;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 use strobe_discovery::FoundMachine;
 
 /// Sends messages to the check loop, and holds its latest counts.
@@ -32,8 +31,8 @@ pub(crate) enum CheckMessage {
     DiscoveryDone,
     /// The agreed list of machines has changed.
     TargetsChanged,
-    /// A name has left that list. The sender is dropped when the ends of its series are stored.
-    NameRemoved(Sender<()>),
+    /// The search for the series of a former leader or process has a result.
+    SearchDone,
     /// An operator wants discovery to run now.
     DiscoverNow,
     /// The broker is stopping.
@@ -48,15 +47,6 @@ impl CheckService {
     /// Sends a message. Returns whether the loop is still there to receive it.
     pub(crate) fn send(&self, message: CheckMessage) -> bool {
         self.messages.send(message).is_ok()
-    }
-
-    /// Has the series of a name ended that has left the agreed list. After a restart nobody would know it.
-    pub(crate) fn end_series_of_removed_name(&self) {
-        let (sender, done) = channel();
-        self.send(CheckMessage::NameRemoved(sender));
-
-        // The removal stands either way, and a loop that is busy ends them later.
-        _ = done.recv_timeout(ENDS_TIMEOUT);
     }
 
     /// Returns the address of a machine's agent, if DNS does not know the machine's name. Blocks on the resolver.
@@ -74,5 +64,3 @@ impl CheckService {
         *lock(&self.counts) = counts;
     }
 }
-
-const ENDS_TIMEOUT: Duration = Duration::from_secs(2);

@@ -21,7 +21,8 @@ pub(super) type SeriesValues = BTreeMap<Labels, f64>;
 pub(super) struct KnownChecks {
     /// An empty `check` stands for a machine's `strobe_target_info`.
     running: BTreeSet<CheckKey>,
-    /// Each machine and site, with the time at which it left the agreed state.
+    /// Each machine and site, with the time at which it left the agreed state. During an upgrade, an older broker removes
+    /// a name without leaving a placeholder.
     names: BTreeMap<String, Option<u64>>,
 }
 
@@ -73,12 +74,7 @@ impl InheritedSeries {
     pub(super) fn set_found(&mut self, mut all: SeriesValues, known: &KnownChecks) {
         // Another installation may forward its checks here. They have other names, or labels that it adds to all.
         all.retain(|labels, _| known.names.contains_key(key_of(labels)[0]));
-        let strikes = all.iter().filter(|(labels, _)| labels.value(NAME) == Some(STRIKES));
-        let foreign_marks: BTreeSet<Labels> =
-            strikes.map(|(labels, _)| added_labels(labels)).filter(|it| !it.0.is_empty()).collect();
-        all.retain(|labels, _| {
-            !foreign_marks.iter().any(|mark| mark.0.iter().all(|label| labels.0.contains(label)))
-        });
+        drop_forwarded(&mut all);
 
         let passing: BTreeSet<_> = all
             .iter()
@@ -133,6 +129,27 @@ impl InheritedSeries {
         };
         self.hasher.hash_one((group, key_of(labels)))
     }
+}
+
+/// Drops the series that have the external labels of another installation, which its `strobe_check_strikes` show.
+fn drop_forwarded(all: &mut SeriesValues) {
+    let mut senders_by_check: BTreeMap<CheckKey, BTreeSet<Labels>> = BTreeMap::new();
+    for strikes in all.keys().filter(|labels| labels.value(NAME) == Some(STRIKES)) {
+        let senders = senders_by_check.entry(key_of(strikes).map(str::to_owned)).or_default();
+        senders.insert(added_labels(strikes));
+    }
+    let all_senders: BTreeSet<Labels> = senders_by_check.values().flatten().cloned().collect();
+
+    let local = Labels::default();
+    all.retain(|labels, _| {
+        // A local check may have a label that a sender adds too. That is in doubt only if both have this check.
+        let senders = match senders_by_check.get(&key_of(labels).map(str::to_owned)) {
+            Some(senders) if senders.contains(&local) => senders,
+            _ => &all_senders,
+        };
+        let is_from = |sender: &Labels| sender.0.iter().all(|label| labels.0.contains(label));
+        !senders.iter().any(|sender| *sender != local && is_from(sender))
+    });
 }
 
 fn key_of(labels: &Labels) -> [&str; 2] {
@@ -259,6 +276,22 @@ mod tests {
         inherited.set_found(found.into_iter().collect(), &known);
         let ended = inherited.take_ends(&known, 2).into_iter().map(|end| end.labels);
         assert_eq!(Vec::from_iter(ended), [series(STRIKES, &[])]);
+    }
+
+    #[test]
+    fn a_local_check_ends_although_a_sender_adds_the_same_label_to_its_own() {
+        let known = known(&[&[machine(&[])]]);
+        for theirs in
+            [[("instance", "db"), ("check", "icmp")], [("instance", "x"), ("check", CHECK)]]
+        {
+            let mut found = failing();
+            for name in [INFO, STRIKES] {
+                found.insert(labels(name, &[&theirs[..], &[("team", "shop")]].concat()), 1.0);
+            }
+            let mut inherited = InheritedSeries::default();
+            inherited.set_found(found, &known);
+            assert_eq!(ends(&mut inherited, &known), "down=0 info=0 reason=NaN strikes=NaN");
+        }
     }
 
     #[test]

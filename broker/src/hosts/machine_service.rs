@@ -264,22 +264,23 @@ impl MachineService {
         let _editing = lock(&self.editing);
 
         for _ in 0..EDIT_ATTEMPTS_MAX {
-            let before = self.target(name)?;
+            let key = name.to_owned();
+            let stored = self.plane.read(move |state| targets::record(state, &key))?;
+            let before = stored.clone().filter(|record| !record.is_placeholder());
             let after = change(before.clone())?;
             let ended_jobs = self.prepare_jobs(before.as_ref(), after.as_ref())?;
-            let is_removal = after.is_none();
             let command = match after {
-                after if may_be_conditional => TargetChange::replace(before.as_ref(), after),
+                after if may_be_conditional => {
+                    // Whoever runs the checks next has to know a removed name, to end its series.
+                    let after = after.unwrap_or_else(|| TargetRecord::placeholder(name));
+                    TargetChange::replace(stored.as_ref(), Some(after))
+                }
                 Some(after) => TargetChange::put(after),
                 None => TargetChange::remove(name),
             };
             if self.plane.propose_unless_outdated(command)? {
-                if is_removal {
-                    self.checks.end_series_of_removed_name();
-                } else {
-                    // An idle check loop would take seconds to notice by itself.
-                    self.checks.send(CheckMessage::TargetsChanged);
-                }
+                // An idle check loop would take seconds to notice by itself.
+                self.checks.send(CheckMessage::TargetsChanged);
                 return ended_jobs
                     .into_iter()
                     .try_for_each(|job| self.jobs.propose(JobChange::Remove(job)));

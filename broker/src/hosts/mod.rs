@@ -19,6 +19,7 @@ pub(crate) mod keys;
 pub(crate) mod liveness;
 mod machine_edit_service;
 pub(crate) mod machine_service;
+mod placeholders;
 pub(crate) mod probes;
 pub(crate) mod question_service;
 pub(crate) mod routes;

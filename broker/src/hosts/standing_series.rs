@@ -27,7 +27,7 @@ impl StandingSeries {
         }
     }
 
-    /// Has all values written with the next samples.
+    /// Makes the next samples include every value.
     pub(super) fn repeat_soon(&mut self) {
         self.repeated_ms = 0;
     }

@@ -1,9 +1,11 @@
 // After any change of the broker that runs the checks, their series are those of a broker that was never interrupted.
 
 import assert from "node:assert/strict";
+import { cpSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { result } from "../prometheus3/support/client.mjs";
-import { startBroker, startCluster, stopAll, until } from "../prometheus3/support/servers.mjs";
+import { startBroker, startCluster, stopAll, temporaryDir, until } from "../prometheus3/support/servers.mjs";
 import { issue } from "./support/certificates.mjs";
 import { addCheck, CHECK_TIMING, isDown, isUp, untilListed } from "./support/checks.mjs";
 import { startSite } from "./support/sites.mjs";
@@ -131,16 +133,53 @@ describe("a check's old series end", { concurrency: true }, () => {
     await untilSameSeries(broker, reference);
   });
 
-  test("if a single broker is killed right after the removal", async () => {
-    const url = (await startSite()).url();
+  test("if a single broker has lost everything since the removal but the removal itself", async () => {
+    const url = (await startSite()).url("/status/500");
     const broker = await startBroker(CHECK_TIMING);
-    for (const host of ["first", "second", "third"]) {
-      await addCheck(broker, host, url);
-      await untilListed(broker, host, isUp);
-      await broker.command("checks", "remove", url, `--host=${host}`);
+    for (const host of ["site", "whole"]) await addCheck(broker, host, url);
+    await broker.command("hosts", "add", "machine", "--address=127.0.0.1", "--check=tcp:1");
+    await broker.command("checks", "add", "--every=1d", "backup");
+    for (const host of ["site", "whole", "machine"]) await untilListed(broker, host, isDown);
+
+    const store = join(broker.state, "store");
+    const earlierStore = join(temporaryDir(), "store");
+    await broker.pauseDuring(() => cpSync(store, earlierStore, { recursive: true }));
+    await broker.command("checks", "remove", url, "--host=site");
+    await broker.command("checks", "remove", "backup");
+    for (const host of ["whole", "machine"]) await broker.command("hosts", "remove", host);
+
+    // The first restart must not make the broker forget the names.
+    for (let restart = 0; restart < 2; restart++) {
       await broker.kill();
+      rmSync(store, { recursive: true });
+      cpSync(earlierStore, store, { recursive: true });
       await broker.restart();
-      assert.deepEqual(await result(broker, '{job="strobe-check"} != 0'), []);
+
+      const names = await result(broker, "count by (instance) (count_over_time(strobe_check_info[1h]))");
+      assert.equal(names.length, 4);
+      await until("no series is left", async () => (await result(broker, '{job="strobe-check"} != 0')).length === 0);
     }
   });
+});
+
+test("a removed name is gone at once, and can be used again", async () => {
+  const url = (await startSite()).url();
+  const [broker, seed] = await Promise.all([startBroker(CHECK_TIMING), startBroker()]);
+
+  for (let round = 0; round < 2; round++) {
+    await addCheck(broker, "shop", url);
+    await untilListed(broker, "shop", isUp);
+    await assert.rejects(broker.command("checks", "remove", url), /kept under the host "shop"; name that with --host/);
+    await broker.command("checks", "remove", url, "--host=shop");
+    await assert.rejects(broker.command("hosts", "remove", "shop"), /unknown machine/);
+
+    await broker.command("hosts", "add", "shop", "--address=127.0.0.1");
+    assert.match(await broker.command("hosts"), /shop/);
+    await broker.command("hosts", "remove", "shop");
+    assert.doesNotMatch(await broker.command("hosts"), /shop/);
+  }
+
+  // A broker with checks may not join.
+  await seed.command("cluster", "init");
+  await broker.command("cluster", "join", seed.quic, "--token", (await seed.command("cluster", "token")).trim());
 });

@@ -61,7 +61,7 @@ impl JobWatch {
         self.series.take_samples(wall_ms).collect()
     }
 
-    /// Has all series written in the next turn.
+    /// Makes the next turn return every series.
     pub(crate) fn repeat_soon(&mut self) {
         self.series.repeat_soon();
     }

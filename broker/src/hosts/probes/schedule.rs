@@ -111,8 +111,6 @@ impl ProbeSchedule {
             self.samples.extend(others.map(|sample| stale(sample, id, wall_ms)));
             self.samples
                 .extend(is_failing.then(|| ProbeSample::new(DOWN, 0.0).series(id, wall_ms, 0.0)));
-            // Whoever has removed the check waits for these.
-            self.flush_ms = now_ms;
         }
         self.scan_ms = Some(now_ms);
     }

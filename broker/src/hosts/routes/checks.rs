@@ -174,9 +174,12 @@ impl CheckAddress {
             return resolved;
         }
 
-        // Lists show a job's name, which does not tell under which host it is kept.
-        let Some(title) = job_title(&self.check) else { return resolved };
-        let label = format!("job:{}", JobSpec::name_for(title));
+        // A URL or a job's name does not tell under which host it is kept.
+        let label = match (job_title(&self.check), &resolved) {
+            (Some(title), _) => format!("job:{}", JobSpec::name_for(title)),
+            (None, Ok([_, label])) if self.host.is_none() => label.clone(),
+            (None, _) => return resolved,
+        };
         match call.services.machines.owners_of_check(&label)?.first() {
             Some(owner) => Err(ServiceError::not_found(format!(
                 "{label} is kept under the host {owner:?}; name that with --host"

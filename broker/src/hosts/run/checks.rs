@@ -24,6 +24,7 @@ use crate::hosts::host_service::HostService;
 use crate::hosts::inherited_series::KnownChecks;
 use crate::hosts::jobs::{DashboardWatch, JobService, JobWatch};
 use crate::hosts::machine_service::parse_checks;
+use crate::hosts::placeholders::PlaceholderTimers;
 use crate::hosts::standing_series::StandingSeries;
 use crate::metrics::query_service::QueryService;
 use crate::metrics::write_service::WriteService;
@@ -34,7 +35,7 @@ use crate::settings::host_checks::checks_for_all;
 use crate::system::clock::{elapsed_ms, monotonic, wall_ms};
 use crate::system::error::BrokerError;
 use crate::system::threads::{StopFlag, spawn};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, SyncSender, sync_channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use strobe_cluster::NodeRole;
@@ -66,8 +67,7 @@ struct CheckLoop {
     takeover: Option<CheckTakeover>,
     /// Whether `takeover` is to have a turn.
     is_takeover_due: bool,
-    /// Dropping one tells that this pass of the loop has stored its samples.
-    awaited_removals: Vec<Sender<()>>,
+    placeholders: PlaceholderTimers,
     /// The origin of the times that `checks` is given.
     started_at: Instant,
     jobs: SyncSender<CheckJob>,
@@ -112,7 +112,7 @@ pub(crate) fn start(
         info_series: StandingSeries::default(),
         takeover: None,
         is_takeover_due: false,
-        awaited_removals: Vec::new(),
+        placeholders: PlaceholderTimers::default(),
         started_at: now,
         jobs,
         job_queue: Arc::new(Mutex::new(job_queue)),
@@ -164,7 +164,6 @@ impl CheckLoop {
                 self.store(samples);
             }
             self.end_inherited_series();
-            self.awaited_removals.clear();
             self.service.publish_counts(self.probes.schedule.add_counts(self.checks.counts()));
         }
     }
@@ -198,14 +197,7 @@ impl CheckLoop {
                 self.checks.found_all(self.now_ms());
             }
             CheckMessage::TargetsChanged => self.refresh_at = monotonic(),
-            CheckMessage::NameRemoved(sender) => {
-                self.refresh_at = monotonic();
-                // A follower stores nothing, and need not keep the caller waiting.
-                if self.targets_mark.is_some() {
-                    self.followed_at = None;
-                    self.awaited_removals.push(sender);
-                }
-            }
+            CheckMessage::SearchDone => self.is_takeover_due = true,
             CheckMessage::DiscoverNow => {
                 self.refresh_at = monotonic();
                 self.checks.find_now();
@@ -236,6 +228,7 @@ impl CheckLoop {
                 self.store(samples);
             }
             self.is_takeover_due = true;
+            self.drop_placeholders();
         }
 
         let is_busy = self.has_targets || self.checks.config().finds();
@@ -246,7 +239,7 @@ impl CheckLoop {
     fn follow_hosts(&mut self, mark: Option<u128>) {
         // After a failure the old mark stays, so this is tried again.
         if self.labels_mark != mark
-            && let Ok(targets) = self.plane.read(targets::targets)
+            && let Ok(targets) = self.plane.read(targets::records)
         {
             self.labels_mark = mark;
             self.labels.set_targets(&targets, &self.for_all);
@@ -281,16 +274,18 @@ impl CheckLoop {
             self.job_watch = JobWatch::default();
             self.info_series = StandingSeries::default();
             self.takeover = None;
+            self.placeholders = PlaceholderTimers::default();
             return self.checks.hand_over(self.now_ms());
         }
 
-        match self.plane.read(targets::targets) {
+        match self.plane.read(targets::records) {
             Ok(mut targets) => {
                 if self.targets_mark.is_none() {
                     self.takeover = Some(self.new_takeover());
                     self.followed_at = None;
                 }
 
+                self.placeholders.set_records(&targets, self.now_ms());
                 self.job_watch.set_targets(&targets);
                 targets.iter_mut().for_each(keep_what_runs);
                 self.agent_addresses.set_targets(&targets, !self.for_all.is_empty());
@@ -341,7 +336,7 @@ impl CheckLoop {
     }
 
     fn new_takeover(&self) -> CheckTakeover {
-        CheckTakeover::new(Arc::clone(&self.queries), monotonic())
+        CheckTakeover::new(Arc::clone(&self.queries), Arc::clone(&self.service), monotonic())
     }
 
     fn end_inherited_series(&mut self) {
@@ -357,6 +352,17 @@ impl CheckLoop {
         self.takeover.take_if(|takeover| takeover.is_over(monotonic()));
         if !ends.is_empty() {
             self.commit(ends);
+        }
+    }
+
+    fn drop_placeholders(&self) {
+        // Until the takeover is over, series of a removed name may still turn up.
+        if self.takeover.is_some() {
+            return;
+        }
+        for placeholder in self.placeholders.expired(self.now_ms()) {
+            log::debug!("dropping the placeholder of the removed name {}", placeholder.name);
+            self.plane.propose_without_waiting(TargetChange::replace(Some(placeholder), None));
         }
     }
 

@@ -2,6 +2,8 @@
 //!
 //! The former leader may go on writing for a moment, and its samples may be out of reach until it is back.
 
+use super::LOOKBACK;
+use crate::hosts::check_service::{CheckMessage, CheckService};
 use crate::hosts::checks::JOB;
 use crate::hosts::inherited_series::{InheritedSeries, KnownChecks, SeriesValues};
 use crate::metrics::query_service::QueryService;
@@ -17,6 +19,7 @@ use strobe_wire::schema::Labels;
 
 pub(super) struct CheckTakeover {
     queries: Arc<QueryService>,
+    service: Arc<CheckService>,
     pub(super) inherited: InheritedSeries,
     began_at: Instant,
     /// `None` once a search has seen everything that the former leader can have written.
@@ -39,9 +42,14 @@ struct FoundSeries {
 }
 
 impl CheckTakeover {
-    pub(super) fn new(queries: Arc<QueryService>, now: Instant) -> Self {
+    pub(super) fn new(
+        queries: Arc<QueryService>,
+        service: Arc<CheckService>,
+        now: Instant,
+    ) -> Self {
         Self {
             queries,
+            service,
             inherited: InheritedSeries::default(),
             began_at: now,
             search_at: Some(now),
@@ -92,10 +100,16 @@ impl CheckTakeover {
     fn start_search(&mut self, now: Instant) {
         let (sender, result) = sync_channel(1);
         let caller = CallerHandle::default();
-        let (queries, own_caller) = (Arc::clone(&self.queries), caller.clone());
+        let own_caller = caller.clone();
+        let queries = Arc::clone(&self.queries);
+        let service = Arc::clone(&self.service);
 
-        // The receiver outlives the thread, so the result cannot be lost.
-        match spawn("strobe-takeover", move || drop(sender.send(find(&queries, &own_caller)))) {
+        let search = move || {
+            // The receiver outlives the thread, so the result cannot be lost.
+            drop(sender.send(find(&queries, &own_caller)));
+            service.send(CheckMessage::SearchDone);
+        };
+        match spawn("strobe-takeover", search) {
             Ok(thread) => {
                 self.search =
                     Some(RunningSearch { began_at: now, result, caller, thread: Some(thread) });
@@ -139,5 +153,3 @@ fn find(queries: &QueryService, caller: &CallerHandle) -> Result<FoundSeries, Qu
 const OVERLAP: Duration = Duration::from_secs(15);
 const WAIT_MIN: Duration = Duration::from_secs(1);
 const WAIT_MAX: Duration = Duration::from_secs(10);
-/// How far back a query looks for a series' last sample.
-const LOOKBACK: Duration = Duration::from_secs(300);

@@ -2,6 +2,9 @@
 //!
 //! Discovery never undoes what an operator set. A known machine keeps its tags, its group, its retirement,
 //! and its address if an operator gave it.
+//!
+//! A removed name leaves a *placeholder* until the series of its checks have ended. It is an ordinary record without
+//! checks, so a broker of 0.1.1 or 0.1.2 stores it and shows nothing. [`targets`] and [`target`] leave it out.
 
 use crate::records::{
     AgreedKind, ClusterFeature, EncodedCommand, decode_command, key, load, load_all, save,
@@ -82,6 +85,21 @@ impl TargetRecord {
         self.source == CHECK
     }
 
+    /// Makes the record that a removed name leaves behind. It needs [`SITE_CHECKS`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn placeholder(name: &str) -> Self {
+        Self { name: name.to_owned(), source: CHECK.to_owned(), ..Self::default() }
+    }
+
+    /// Returns whether the record says nothing but its name.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_placeholder(&self) -> bool {
+        self.is_only_checks()
+            && *self == Self { first_ms: self.first_ms, ..Self::placeholder(&self.name) }
+    }
+
     /// Returns whether the record is small enough to be kept.
     #[doc(hidden)]
     #[must_use]
@@ -138,12 +156,28 @@ impl TargetChange {
 /// Returns all machines, ordered by name.
 #[must_use]
 pub fn targets(state: &AgreedState) -> Vec<TargetRecord> {
-    load_all(state, KIND)
+    let mut all = records(state);
+    all.retain(|record| !record.is_placeholder());
+    all
 }
 
 /// The machine of this name, if it is known.
 #[must_use]
 pub fn target(state: &AgreedState, name: &str) -> Option<TargetRecord> {
+    record(state, name).filter(|record| !record.is_placeholder())
+}
+
+/// Like [`targets`], but with the placeholders.
+#[doc(hidden)]
+#[must_use]
+pub fn records(state: &AgreedState) -> Vec<TargetRecord> {
+    load_all(state, KIND)
+}
+
+/// Like [`target`], but also returns a placeholder.
+#[doc(hidden)]
+#[must_use]
+pub fn record(state: &AgreedState, name: &str) -> Option<TargetRecord> {
     load(state, &key(KIND, name.as_bytes()))
 }
 
@@ -215,7 +249,7 @@ pub const SITE_CHECKS: ClusterFeature = ClusterFeature {
         let is_new = |check: &String| {
             ["https:", "http://", "tls:", "icmp"].iter().any(|start| check.starts_with(start))
         };
-        targets(state).iter().any(|one| one.is_only_checks() || one.checks.iter().any(is_new))
+        records(state).iter().any(|one| one.is_only_checks() || one.checks.iter().any(is_new))
     },
 };
 pub(super) const ENTRY: AgreedKind =
@@ -288,6 +322,29 @@ mod tests {
         assert_eq!(run(Some(&first), None), Err(CommandRefusal::Version));
         assert_eq!(run(Some(&second), None), Ok(0));
         assert_eq!(run(Some(&second), Some(first.clone())), Err(CommandRefusal::Version));
+    }
+
+    #[test]
+    fn a_placeholder_is_no_target_until_its_name_is_found_again() {
+        let mut state = AgreedState::default();
+        state.run(&TargetChange::found("a", "10.0.0.1", "scan", 5)).unwrap();
+        state.run(&TargetChange::put(TargetRecord::placeholder("a"))).unwrap();
+        assert_eq!(target(&state, "a"), None);
+        assert_eq!(targets(&state), []);
+        assert!(SITE_CHECKS.is_in_use(&state), "0.1.0 would list it as a machine");
+
+        let placeholder = record(&state, "a");
+        state.run(&TargetChange::found("a", "10.0.0.2", "scan", 9)).unwrap();
+        let expiry = TargetChange::replace(placeholder.as_ref(), None);
+        assert_eq!(state.run(&expiry), Err(CommandRefusal::Version));
+        assert_eq!(target(&state, "a").unwrap().first_ms, 9);
+    }
+
+    #[test]
+    fn a_record_without_checks_that_hides_or_retires_a_host_is_no_placeholder() {
+        let blank = TargetRecord::placeholder("a");
+        assert!(!TargetRecord { removed_ms: 1, ..blank.clone() }.is_placeholder());
+        assert!(!TargetRecord { retired_ms: 1, ..blank }.is_placeholder());
     }
 
     #[test]
