@@ -31,7 +31,7 @@ pub(super) struct KnownChecks {
 pub(super) struct InheritedSeries {
     /// The series that queries still return, each with the value that would end it.
     found: SeriesValues,
-    /// Hashes of the series that this broker has stored, and of their groups. There can be 200,000.
+    /// Hashes of the series that this broker has stored and not ended, and of their groups. There can be 200,000.
     written: HashSet<u64>,
     hasher: RandomState,
 }
@@ -67,6 +67,10 @@ impl KnownChecks {
     pub(super) fn is_empty(&self) -> bool {
         self.names.is_empty()
     }
+
+    fn runs_check_of(&self, series: &Labels) -> bool {
+        self.running.contains(&key_of(series).map(str::to_owned))
+    }
 }
 
 impl InheritedSeries {
@@ -81,7 +85,7 @@ impl InheritedSeries {
             .filter(|(labels, value)| labels.value(NAME) == Some(STRIKES) && **value == 0.0)
             .map(|(labels, _)| key_of(labels))
             .collect();
-        let ends = all.iter().filter(|(labels, _)| !self.has_written(labels));
+        let ends = all.iter().filter(|(labels, _)| !self.continues(labels, known));
         let ends = ends.filter_map(|(labels, value)| {
             let last = last_value(labels);
             let is_verdict = labels.value(NAME) == Some(DOWN);
@@ -97,18 +101,28 @@ impl InheritedSeries {
     }
 
     pub(super) fn note_written(&mut self, batch: &[RemoteSeries]) {
-        for RemoteSeries { labels, .. } in batch {
-            self.written.extend([self.hasher.hash_one(labels), self.group_hash(labels)]);
+        for RemoteSeries { labels, samples } in batch {
+            self.written.insert(self.group_hash(labels));
+
+            // A former leader may still write a series that has ended here. A verdict of 0 is usually no end.
+            let last = last_value(labels);
+            let is_end = labels.value(NAME) != Some(DOWN)
+                && samples.last().is_some_and(|(_, value)| value.to_bits() == last.to_bits());
+            let hash = self.hasher.hash_one(labels);
+            if is_end {
+                self.written.remove(&hash);
+            } else {
+                self.written.insert(hash);
+            }
         }
     }
 
     /// Returns the ends of the series whose check no longer runs, or has been stored without them.
     pub(super) fn take_ends(&mut self, known: &KnownChecks, wall_ms: i64) -> Vec<RemoteSeries> {
         let mut found = std::mem::take(&mut self.found);
-        found.retain(|labels, _| !self.has_written(labels));
+        found.retain(|labels, _| !self.continues(labels, known));
         let ended = found.extract_if(.., |labels, _| {
-            self.written.contains(&self.group_hash(labels))
-                || !known.running.contains(&key_of(labels).map(str::to_owned))
+            self.written.contains(&self.group_hash(labels)) || !known.runs_check_of(labels)
         });
         let ends = ended
             .map(|(labels, last)| RemoteSeries { labels, samples: vec![(wall_ms, last)] })
@@ -117,8 +131,8 @@ impl InheritedSeries {
         ends
     }
 
-    fn has_written(&self, labels: &Labels) -> bool {
-        self.written.contains(&self.hasher.hash_one(labels))
+    fn continues(&self, labels: &Labels, known: &KnownChecks) -> bool {
+        self.written.contains(&self.hasher.hash_one(labels)) && known.runs_check_of(labels)
     }
 
     fn group_hash(&self, labels: &Labels) -> u64 {
@@ -248,6 +262,27 @@ mod tests {
                 }
                 assert_eq!(ends(&mut inherited, &known), wanted, "{written:?}");
             }
+        }
+    }
+
+    #[test]
+    fn a_series_that_a_former_leader_writes_after_its_end_is_ended_again() {
+        let running = [machine(&[CHECK])];
+        let old = [series(INFO, &[("team", "shop")]), series(REASON, &[("reason", "refused")])];
+        for (after, wanted) in [
+            (&running, "info=0 reason=NaN"),
+            (&[machine(&[])], "down=0 info=0 reason=NaN strikes=NaN"),
+        ] {
+            let known = known(&[&running, after]);
+            let mut inherited = InheritedSeries::default();
+            inherited.note_written(&batch(&Vec::from_iter(failing().into_keys())));
+            inherited.note_written(&old.clone().map(|labels| {
+                let samples = vec![(2, last_value(&labels))];
+                RemoteSeries { labels, samples }
+            }));
+
+            inherited.set_found(failing(), &known);
+            assert_eq!(ends(&mut inherited, &known), wanted);
         }
     }
 

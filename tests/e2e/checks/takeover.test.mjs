@@ -8,7 +8,7 @@ import { result } from "../prometheus3/support/client.mjs";
 import { startBroker, startCluster, stopAll, temporaryDir, until } from "../prometheus3/support/servers.mjs";
 import { issue } from "./support/certificates.mjs";
 import { addCheck, CHECK_TIMING, isDown, isUp, untilListed } from "./support/checks.mjs";
-import { startSite } from "./support/sites.mjs";
+import { startRawSite, startSite } from "./support/sites.mjs";
 
 after(stopAll);
 
@@ -120,6 +120,33 @@ describe("a check's old series end", { concurrency: true }, () => {
       });
     });
   }
+
+  test("and a former leader that wakes up long after does not store what it had begun", async () => {
+    const [cluster, silent, site] = await Promise.all([startCluster(CHECK_TIMING, {}, 3), startRawSite(), startSite()]);
+    const leader = await leaderOf(cluster);
+    const survivor = cluster.find((broker) => broker !== leader);
+    const url = `http://127.0.0.1:${silent.port}/`;
+    const hosts = Array.from({ length: 8 }, (_, index) => `removed-${index}`);
+    for (const host of hosts) await addCheck(leader, host, url);
+    await addCheck(leader, "clock", site.url());
+    await until("every attempt has begun", () => silent.sockets.size === hosts.length);
+
+    const untilMoreAttempts = (count) => {
+      const wanted = site.requests.length + count;
+      return until("the remaining check has run", () => site.requests.length >= wanted);
+    };
+    await leader.pauseDuring(async () => {
+      await untilMoreAttempts(7);
+      for (const host of hosts) await survivor.command("checks", "remove", url, `--host=${host}`);
+      await untilMoreAttempts(3);
+      for (const socket of silent.sockets) socket.destroy();
+    });
+    const wokenMs = Date.now();
+
+    await untilMoreAttempts(5);
+    const range = `${Date.now() - wokenMs + 1000}ms`;
+    assert.deepEqual(await result(leader, `count_over_time(strobe_check_up{instance!="clock"}[${range}])`), []);
+  });
 
   test("if its reason changes while a single broker restarts", async () => {
     const { site, addAll } = await startSites();

@@ -68,6 +68,8 @@ struct CheckLoop {
     /// Whether `takeover` is to have a turn.
     is_takeover_due: bool,
     placeholders: PlaceholderTimers,
+    /// Until then, this broker stores results without asking whether it still leads.
+    lease_ends_at: Instant,
     /// The origin of the times that `checks` is given.
     started_at: Instant,
     jobs: SyncSender<CheckJob>,
@@ -113,6 +115,7 @@ pub(crate) fn start(
         takeover: None,
         is_takeover_due: false,
         placeholders: PlaceholderTimers::default(),
+        lease_ends_at: now,
         started_at: now,
         jobs,
         job_queue: Arc::new(Mutex::new(job_queue)),
@@ -211,7 +214,7 @@ impl CheckLoop {
         // One broker checks the fleet's machines: the leader, or a broker in no cluster.
         let mark = self.plane.read(targets::mark).ok();
         let is_clustered = self.plane.is_clustered();
-        let is_leader = self.plane.report().is_ok_and(|report| report.role == NodeRole::Leader);
+        let is_leader = self.is_leader();
         self.load_targets(mark.filter(|_| !is_clustered || is_leader));
         self.probes.reload_credentials();
 
@@ -233,6 +236,10 @@ impl CheckLoop {
 
         let is_busy = self.has_targets || self.checks.config().finds();
         self.refresh_at = monotonic() + if is_busy { REFRESH_EVERY } else { IDLE_REFRESH_EVERY };
+    }
+
+    fn is_leader(&self) -> bool {
+        self.plane.report().is_ok_and(|report| report.role == NodeRole::Leader)
     }
 
     /// Learns the names and labels of the fleet's hosts.
@@ -321,6 +328,12 @@ impl CheckLoop {
 
     fn commit(&mut self, series: Vec<RemoteSeries>) {
         let count = series.len();
+        if !self.renew_lease() {
+            log::info!(
+                "discarding {count} health check samples: this broker is no longer the leader"
+            );
+            return self.load_targets(None);
+        }
         let Err(why) = self.writes.store(series) else { return };
         log::warn!("cannot store {count} health check samples: {why}");
         self.checks.lost(count);
@@ -333,6 +346,22 @@ impl CheckLoop {
             self.job_watch.repeat_soon();
             self.info_series.repeat_soon();
         }
+    }
+
+    /// Returns whether this broker may store results. One that was frozen would revive what the next leader has ended.
+    fn renew_lease(&mut self) -> bool {
+        let now = monotonic();
+        if now < self.lease_ends_at || !self.plane.is_clustered() {
+            return true;
+        }
+
+        // The others' answers tell a former leader that it is none. Slow ones must not cost a leader its results.
+        self.plane.try_to_catch_up(CONFIRMATION_WAIT_MAX);
+        let is_leader = self.is_leader();
+        if is_leader {
+            self.lease_ends_at = now + LEASE;
+        }
+        is_leader
     }
 
     fn new_takeover(&self) -> CheckTakeover {
@@ -423,6 +452,9 @@ fn keep_what_runs(target: &mut TargetRecord) {
 /// Checks that may be in flight at once, each on its own thread.
 const WORKERS_MAX: usize = 64;
 const MESSAGES_AT_ONCE: usize = 1024;
+/// Shorter than the time for which a new leader looks for what the former one has still written.
+const LEASE: Duration = Duration::from_secs(5);
+const CONFIRMATION_WAIT_MAX: Duration = Duration::from_secs(1);
 /// How soon a change of the agreed state is seen.
 const REFRESH_EVERY: Duration = Duration::from_secs(1);
 /// The same while there is nothing to check or discover.
