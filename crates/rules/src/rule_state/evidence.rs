@@ -99,6 +99,13 @@ impl<'a> EvidenceGatherer<'a> {
             return Some(gap.reason.clone());
         }
 
+        if let Some(gap) = self.gap
+            && round.now_ms - gap.since_ms < FAILOVER_MS
+            && self.may_have_ended_unseen(alert, round)
+        {
+            return Some(gap.reason.clone());
+        }
+
         let instance = alert.series.value(INSTANCE);
         // A rule that reads `up` is about lost hosts, so their loss must not hold it back.
         if round.follows_prometheus(self.rule) || instance.is_empty() || self.reads_up(round) {
@@ -389,14 +396,49 @@ impl<'a> EvidenceGatherer<'a> {
         }
 
         // The newest sample within reach may be older than the one that made the alert fire.
-        let Some(selector) = &facts.first_selector else { return true };
-        let Ok(times) = self.ask(&format!("timestamp({selector})"), round) else { return false };
-        let instance = alert.series.value(INSTANCE);
-        let of_host = times.largest_of_instance(&alert.series).filter(|_| !instance.is_empty());
-        let seconds = times.by_labels.get(&alert.series.without_name()).copied().or(of_host);
+        if facts.first_selector.is_none() {
+            return true;
+        }
+        let seconds = self.newest_sample_s(alert, round);
         // Samples are read at the query's time, which lags by the group's `query_offset`.
         let held_ms = alert.held_ms - (round.now_ms - round.query_ms);
         seconds.is_some_and(|seconds| (held_ms - ARRIVAL_MS) as f64 <= seconds * 1000.0)
+    }
+
+    /// Returns whether a condition may hold only because a broker has just failed. If that broker has the newest
+    /// samples of a series, or its stale marker, a query finds the older ones that another broker has.
+    fn may_have_ended_unseen(
+        &mut self,
+        alert: &ActiveAlert,
+        round: &mut EvaluationRound<'_>,
+    ) -> bool {
+        if self.rule.is_logql() {
+            return false;
+        }
+        // `for` may have been restored from such older samples too.
+        if self.rule.for_ms > 0 {
+            return true;
+        }
+
+        // Without `for`, a wait could lose the alert of a short event, so it needs a sign of old samples.
+        let recent_ms = round.query_ms - RECENT_MS;
+        self.rule.facts.window_ms == 0
+            && self
+                .newest_sample_s(alert, round)
+                .is_some_and(|seconds| seconds * 1000.0 < recent_ms as f64)
+    }
+
+    /// Returns the time of the newest sample behind an alert, or else of the newest that its host has of that metric.
+    fn newest_sample_s(
+        &mut self,
+        alert: &ActiveAlert,
+        round: &mut EvaluationRound<'_>,
+    ) -> Option<f64> {
+        let selector = self.rule.facts.first_selector.as_ref()?;
+        let times = self.ask(&format!("timestamp({selector})"), round).ok()?;
+        let instance = alert.series.value(INSTANCE);
+        let of_host = times.largest_of_instance(&alert.series).filter(|_| !instance.is_empty());
+        times.by_labels.get(&alert.series.without_name()).copied().or(of_host)
     }
 
     /// Returns whether the window of a LogQL rule may have lines that are out of reach. A broker that is away gets no
@@ -519,6 +561,10 @@ const NO_END: &str = "`ends_when` has no series with its labels";
 const SERIES_GONE: &str = "its series has disappeared";
 /// A query's look-back. After it, no sample from before an outage is taken for a current one.
 const SETTLE_MS: i64 = 300_000;
+/// By then a failed broker's copy answers, or its senders have moved to the others.
+const FAILOVER_MS: i64 = 30_000;
+/// The usual scrape interval.
+const RECENT_MS: i64 = 15_000;
 /// A window of days is trusted before all of it lies behind an outage.
 const WINDOW_WAIT_MS_MAX: i64 = 3_600_000;
 /// A sample that is dated a little before an evaluation may have arrived after it.

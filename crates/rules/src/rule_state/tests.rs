@@ -209,6 +209,35 @@ fn a_prometheus_rule_is_held_only_while_its_answer_is_incomplete() {
     story.step(300, "up: a=0; partial", "a resolved");
 }
 
+/// The broker that has just failed may hold the end of a condition, and that of its `ALERTS_FOR_STATE`.
+#[test]
+fn a_resolved_alert_does_not_fire_again_from_the_samples_that_a_failure_uncovers() {
+    for new in [AlertStory::new, AlertStory::prometheus] {
+        for (later, wanted) in [("x: a=1", ""), ("partial; x > 9: a=10", "a fires")] {
+            let [mut first, mut second] = [(); 2].map(|()| new("expr: x > 9, for: 1m"));
+            first.step(0, "x > 9: a=10", "");
+            first.step(60, "x > 9: a=10", "a fires");
+
+            second.take_over(InheritedState::restore(Vec::new(), 200_000, &mut first.source));
+            second.step(200, "partial; x > 9: a=10", "");
+            second.step(229, "partial; x > 9: a=10", "");
+            second.step(230, later, wanted);
+        }
+    }
+}
+
+#[test]
+fn right_after_a_failure_a_rule_without_for_waits_only_if_its_sample_is_old() {
+    let mut story = AlertStory::prometheus("expr: x > 9");
+    let script = "partial; x > 9: a=10 b=10; timestamp(x): a=20 b=195";
+    story.step(200, script, "b fires");
+    story.step(230, script, "a fires");
+
+    // The event may have left the range by the next round.
+    let mut story = AlertStory::prometheus("expr: 'increase(x[1m]) > 0'");
+    story.step(200, "partial; increase(x[1m]) > 0: a=1; timestamp(x): a=150", "a fires");
+}
+
 /// A broker may be away for one round.
 #[test]
 fn a_short_gap_in_the_data_does_not_restart_for() {
