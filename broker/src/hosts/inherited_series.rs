@@ -3,28 +3,18 @@
 //! The schedules end only what they have written themselves. They know nothing of a former leader or process, whose
 //! check may since have been removed, or have got other labels or another reason. This module does no I/O.
 
-use super::check_labels::{CheckKey, checks_of};
+use super::check_labels::CheckKey;
+use super::checks::JOB;
+use super::known_checks::KnownChecks;
 use super::probes::{DOWN, STRIKES};
 use super::standing_series::{INFO, last_value};
-use crate::settings::check_spec::AnyCheck;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::hash::{BuildHasher, Hash, RandomState};
-use strobe_cluster::kinds::targets::TargetRecord;
 use strobe_promql::NAME;
 use strobe_store::RemoteSeries;
 use strobe_wire::schema::{Labels, STALE};
 
 pub(super) type SeriesValues = BTreeMap<Labels, f64>;
-
-/// The machines and checks of the agreed state. Every broker follows them, since it may take over.
-#[derive(Debug, Default)]
-pub(super) struct KnownChecks {
-    /// An empty `check` stands for a machine's `strobe_target_info`.
-    running: BTreeSet<CheckKey>,
-    /// Each machine and site, with the time at which it left the agreed state. During an upgrade, an older broker removes
-    /// a name without leaving a placeholder.
-    names: BTreeMap<String, Option<u64>>,
-}
 
 /// A broker begins with a new one whenever it takes over.
 #[derive(Debug, Default)]
@@ -45,39 +35,21 @@ enum SeriesGroup {
     Result,
 }
 
-impl KnownChecks {
-    pub(super) fn set_targets(
-        &mut self,
-        targets: &[TargetRecord],
-        for_all: &[AnyCheck],
-        now_ms: u64,
-    ) {
-        self.names.retain(|_, left_ms| now_ms - *left_ms.get_or_insert(now_ms) < NAME_KEPT_MS);
-        self.names.extend(targets.iter().map(|target| (target.name.clone(), None)));
-
-        self.running.clear();
-        for target in targets.iter().filter(|target| target.retired_ms == 0) {
-            let checks = checks_of(target, for_all).into_iter();
-            let running = checks.filter(|(_, check)| !check.is_paused).map(|(label, _)| label);
-            let machine = (!target.is_only_checks()).then(String::new);
-            self.running.extend(running.chain(machine).map(|check| [target.name.clone(), check]));
-        }
-    }
-
-    pub(super) fn is_empty(&self) -> bool {
-        self.names.is_empty()
-    }
-
-    fn runs_check_of(&self, series: &Labels) -> bool {
-        self.running.contains(&key_of(series).map(str::to_owned))
-    }
-}
-
 impl InheritedSeries {
-    /// Takes the present value of every series of checks.
-    pub(super) fn set_found(&mut self, mut all: SeriesValues, known: &KnownChecks) {
-        // Another installation may forward its checks here. They have other names, or labels that it adds to all.
-        all.retain(|labels, _| known.names.contains_key(key_of(labels)[0]));
+    /// Takes the present value of every series of checks, and the answer to [`times_query`].
+    pub(super) fn set_found(
+        &mut self,
+        mut all: SeriesValues,
+        times: &SeriesValues,
+        known: &KnownChecks,
+    ) {
+        // Another installation may forward its checks here. They have other names, have gone on after the removal of
+        // their name here, or have labels that it adds to all.
+        let newest_ms = newest_results_ms(times);
+        all.retain(|labels, _| {
+            let key = owned_key_of(labels);
+            known.may_be_own(&key[0], newest_ms.get(&key).copied())
+        });
         drop_forwarded(&mut all);
 
         let passing: BTreeSet<_> = all
@@ -122,7 +94,8 @@ impl InheritedSeries {
         let mut found = std::mem::take(&mut self.found);
         found.retain(|labels, _| !self.continues(labels, known));
         let ended = found.extract_if(.., |labels, _| {
-            self.written.contains(&self.group_hash(labels)) || !known.runs_check_of(labels)
+            self.written.contains(&self.group_hash(labels))
+                || !known.is_running(&owned_key_of(labels))
         });
         let ends = ended
             .map(|(labels, last)| RemoteSeries { labels, samples: vec![(wall_ms, last)] })
@@ -132,7 +105,8 @@ impl InheritedSeries {
     }
 
     fn continues(&self, labels: &Labels, known: &KnownChecks) -> bool {
-        self.written.contains(&self.hasher.hash_one(labels)) && known.runs_check_of(labels)
+        self.written.contains(&self.hasher.hash_one(labels))
+            && known.is_running(&owned_key_of(labels))
     }
 
     fn group_hash(&self, labels: &Labels) -> u64 {
@@ -145,11 +119,31 @@ impl InheritedSeries {
     }
 }
 
+/// Asks for the time of the newest result of each check and machine.
+pub(super) fn times_query() -> String {
+    format!(
+        r#"timestamp({STRIKES}{{job="{JOB}"}}) or timestamp(strobe_target_info{{job="{JOB}"}})"#
+    )
+}
+
+fn newest_results_ms(times: &SeriesValues) -> BTreeMap<CheckKey, i64> {
+    let mut newest_ms = BTreeMap::new();
+    for (labels, seconds) in times {
+        // A result with external labels says nothing about a local check. A machine always has further labels.
+        if labels.value("check").is_none() || added_labels(labels).0.is_empty() {
+            let at_ms = (seconds * 1000.0) as i64;
+            let newest = newest_ms.entry(owned_key_of(labels)).or_insert(at_ms);
+            *newest = at_ms.max(*newest);
+        }
+    }
+    newest_ms
+}
+
 /// Drops the series that have the external labels of another installation, which its `strobe_check_strikes` show.
 fn drop_forwarded(all: &mut SeriesValues) {
     let mut senders_by_check: BTreeMap<CheckKey, BTreeSet<Labels>> = BTreeMap::new();
     for strikes in all.keys().filter(|labels| labels.value(NAME) == Some(STRIKES)) {
-        let senders = senders_by_check.entry(key_of(strikes).map(str::to_owned)).or_default();
+        let senders = senders_by_check.entry(owned_key_of(strikes)).or_default();
         senders.insert(added_labels(strikes));
     }
     let all_senders: BTreeSet<Labels> = senders_by_check.values().flatten().cloned().collect();
@@ -157,7 +151,7 @@ fn drop_forwarded(all: &mut SeriesValues) {
     let local = Labels::default();
     all.retain(|labels, _| {
         // A local check may have a label that a sender adds too. That is in doubt only if both have this check.
-        let senders = match senders_by_check.get(&key_of(labels).map(str::to_owned)) {
+        let senders = match senders_by_check.get(&owned_key_of(labels)) {
             Some(senders) if senders.contains(&local) => senders,
             _ => &all_senders,
         };
@@ -170,22 +164,26 @@ fn key_of(labels: &Labels) -> [&str; 2] {
     ["instance", "check"].map(|name| labels.value(name).unwrap_or_default())
 }
 
+fn owned_key_of(labels: &Labels) -> CheckKey {
+    key_of(labels).map(str::to_owned)
+}
+
 /// Returns the labels beyond those that a broker gives `strobe_check_strikes`.
 fn added_labels(labels: &Labels) -> Labels {
     let is_own = |name: &str| [NAME, "check", "instance", "job"].contains(&name);
     Labels(labels.0.iter().filter(|(name, _)| !is_own(name)).cloned().collect())
 }
 
-/// Longer than a query looks back for the series of a removed name.
-const NAME_KEPT_MS: u64 = 600_000;
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::hosts::checks::labels;
     use crate::hosts::probes::REASON;
+    use crate::settings::check_spec::AnyCheck;
+    use strobe_cluster::kinds::targets::TargetRecord;
 
     const CHECK: &str = "tcp:22";
+    const NO_TIMES: &SeriesValues = &SeriesValues::new();
 
     fn series(metric: &str, more: &[(&str, &str)]) -> Labels {
         labels(metric, &[&[("instance", "db"), ("check", CHECK)], more].concat())
@@ -198,7 +196,7 @@ mod tests {
 
     fn known(states: &[&[TargetRecord]]) -> KnownChecks {
         let mut known = KnownChecks::default();
-        states.iter().for_each(|targets| known.set_targets(targets, &[], 0));
+        states.iter().for_each(|targets| known.set_records(targets, &[], 0));
         known
     }
 
@@ -232,7 +230,7 @@ mod tests {
         let retired = TargetRecord { retired_ms: 1, ..machine(&[CHECK]) };
         for after in [vec![], vec![machine(&[])], vec![machine(&[&paused])], vec![retired]] {
             let mut inherited = InheritedSeries::default();
-            inherited.set_found(failing(), &known(&[&running]));
+            inherited.set_found(failing(), NO_TIMES, &known(&[&running]));
             assert_eq!(ends(&mut inherited, &known(&[&running])), "");
 
             let known = known(&[&running, &after]);
@@ -255,7 +253,7 @@ mod tests {
                 let mut inherited = InheritedSeries::default();
                 for is_search in [is_search_first, !is_search_first] {
                     if is_search {
-                        inherited.set_found(failing(), &known);
+                        inherited.set_found(failing(), NO_TIMES, &known);
                     } else {
                         inherited.note_written(&batch(&written));
                     }
@@ -281,7 +279,7 @@ mod tests {
                 RemoteSeries { labels, samples }
             }));
 
-            inherited.set_found(failing(), &known);
+            inherited.set_found(failing(), NO_TIMES, &known);
             assert_eq!(ends(&mut inherited, &known), wanted);
         }
     }
@@ -295,7 +293,7 @@ mod tests {
             let mut found = vec![(series(DOWN, &[]), 0.0), (series(INFO, &[]), 0.0)];
             found.extend(strikes.map(|value| (series(STRIKES, &[]), value)));
             let mut inherited = InheritedSeries::default();
-            inherited.set_found(found.into_iter().collect(), &known);
+            inherited.set_found(found.into_iter().collect(), NO_TIMES, &known);
             assert_eq!(ends(&mut inherited, &known), wanted);
         }
     }
@@ -308,7 +306,7 @@ mod tests {
 
         let known = known(&[&[machine(&[])]]);
         let mut inherited = InheritedSeries::default();
-        inherited.set_found(found.into_iter().collect(), &known);
+        inherited.set_found(found.into_iter().collect(), NO_TIMES, &known);
         let ended = inherited.take_ends(&known, 2).into_iter().map(|end| end.labels);
         assert_eq!(Vec::from_iter(ended), [series(STRIKES, &[])]);
     }
@@ -324,17 +322,22 @@ mod tests {
                 found.insert(labels(name, &[&theirs[..], &[("team", "shop")]].concat()), 1.0);
             }
             let mut inherited = InheritedSeries::default();
-            inherited.set_found(found, &known);
+            inherited.set_found(found, NO_TIMES, &known);
             assert_eq!(ends(&mut inherited, &known), "down=0 info=0 reason=NaN strikes=NaN");
         }
     }
 
     #[test]
-    fn a_removed_name_is_forgotten_after_its_series() {
-        let mut known = known(&[&[machine(&[])], &[]]);
-        known.set_targets(&[], &[], NAME_KEPT_MS - 1);
-        assert!(!known.is_empty());
-        known.set_targets(&[], &[], NAME_KEPT_MS);
-        assert!(known.is_empty());
+    fn a_removed_check_is_left_alone_once_another_installation_has_continued_it() {
+        let known = known(&[&[TargetRecord::placeholder("db", 100_000)]]);
+        let all = "down=0 info=0 reason=NaN strikes=NaN";
+        for (more, at_s, wanted) in
+            [(&[][..], 99.0, all), (&[], 160.0, ""), (&[("site", "east")], 160.0, all)]
+        {
+            let times = SeriesValues::from([(series(STRIKES, more), at_s)]);
+            let mut inherited = InheritedSeries::default();
+            inherited.set_found(failing(), &times, &known);
+            assert_eq!(ends(&mut inherited, &known), wanted);
+        }
     }
 }

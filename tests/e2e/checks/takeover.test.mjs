@@ -36,6 +36,9 @@ async function untilSameSeries(broker, reference) {
   });
 }
 
+const untilAllEnded = (broker) =>
+  until("no series is left", async () => (await result(broker, '{job="strobe-check"} != 0')).length === 0);
+
 /** A site for each change that a check can have. */
 async function startSites() {
   const site = await startSite(certificate);
@@ -184,9 +187,39 @@ describe("a check's old series end", { concurrency: true }, () => {
 
       const names = await result(broker, "count by (instance) (count_over_time(strobe_check_info[1h]))");
       assert.equal(names.length, 4);
-      await until("no series is left", async () => (await result(broker, '{job="strobe-check"} != 0')).length === 0);
+      await untilAllEnded(broker);
     }
   });
+});
+
+test("a restart leaves a check alone that has moved to a forwarding Strobe", async () => {
+  const url = (await startSite()).url("/status/500");
+  const broker = await startBroker(CHECK_TIMING);
+  await addCheck(broker, "moved", url);
+  await untilListed(broker, "moved", isDown);
+  await broker.command("checks", "remove", url, "--host=moved");
+  const removedS = Date.now() / 1000;
+  await untilAllEnded(broker);
+  await until("a result can no longer be a former leader's", () => Date.now() / 1000 > removedS + 15);
+
+  const sender = await startBroker(CHECK_TIMING, {
+    scraping: { remote_write: [{ url: `${broker.url}/api/v1/write` }] },
+  });
+  await addCheck(sender, "moved", url);
+  const untilForwardedAfter = (seconds) =>
+    until(
+      "a result is forwarded",
+      async () => (await result(broker, `timestamp(strobe_check_up) > ${seconds}`)).length,
+    );
+  await untilForwardedAfter(Date.now() / 1000 + 2);
+
+  await broker.kill();
+  const restartS = Date.now() / 1000;
+  await broker.restart();
+  await untilForwardedAfter(Date.now() / 1000 + 3);
+  const range = `${Math.ceil(Date.now() / 1000 - restartS)}s`;
+  assert.deepEqual(await result(broker, `min_over_time(strobe_check_down[${range}]) == 0`), []);
+  assert.equal((await result(broker, "strobe_check_info == 1")).length, 1);
 });
 
 test("a removed name is gone at once, and can be used again", async () => {

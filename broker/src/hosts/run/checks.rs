@@ -21,10 +21,9 @@ use crate::hosts::check_labels::{CheckLabelTable, CheckLabels};
 use crate::hosts::check_service::{CheckMessage, CheckService};
 use crate::hosts::checks::{CheckAction, CheckJob, HostChecks};
 use crate::hosts::host_service::HostService;
-use crate::hosts::inherited_series::KnownChecks;
 use crate::hosts::jobs::{DashboardWatch, JobService, JobWatch};
+use crate::hosts::known_checks::KnownChecks;
 use crate::hosts::machine_service::parse_checks;
-use crate::hosts::placeholders::PlaceholderTimers;
 use crate::hosts::standing_series::StandingSeries;
 use crate::metrics::query_service::QueryService;
 use crate::metrics::write_service::WriteService;
@@ -67,7 +66,6 @@ struct CheckLoop {
     takeover: Option<CheckTakeover>,
     /// Whether `takeover` is to have a turn.
     is_takeover_due: bool,
-    placeholders: PlaceholderTimers,
     /// Until then, this broker stores results without asking whether it still leads.
     lease_ends_at: Instant,
     /// The origin of the times that `checks` is given.
@@ -114,7 +112,6 @@ pub(crate) fn start(
         info_series: StandingSeries::default(),
         takeover: None,
         is_takeover_due: false,
-        placeholders: PlaceholderTimers::default(),
         lease_ends_at: now,
         started_at: now,
         jobs,
@@ -250,7 +247,7 @@ impl CheckLoop {
         {
             self.labels_mark = mark;
             self.labels.set_targets(&targets, &self.for_all);
-            self.known_checks.set_targets(&targets, &self.for_all, self.now_ms());
+            self.known_checks.set_records(&targets, &self.for_all, wall_ms());
         }
 
         let at_peers = self.hosts.at_peers();
@@ -281,7 +278,6 @@ impl CheckLoop {
             self.job_watch = JobWatch::default();
             self.info_series = StandingSeries::default();
             self.takeover = None;
-            self.placeholders = PlaceholderTimers::default();
             return self.checks.hand_over(self.now_ms());
         }
 
@@ -292,7 +288,6 @@ impl CheckLoop {
                     self.followed_at = None;
                 }
 
-                self.placeholders.set_records(&targets, self.now_ms());
                 self.job_watch.set_targets(&targets);
                 targets.iter_mut().for_each(keep_what_runs);
                 self.agent_addresses.set_targets(&targets, !self.for_all.is_empty());
@@ -386,10 +381,10 @@ impl CheckLoop {
 
     fn drop_placeholders(&self) {
         // Until the takeover is over, series of a removed name may still turn up.
-        if self.takeover.is_some() {
+        if self.takeover.is_some() || self.targets_mark.is_none() {
             return;
         }
-        for placeholder in self.placeholders.expired(self.now_ms()) {
+        for placeholder in self.known_checks.expired_placeholders(wall_ms()) {
             log::debug!("dropping the placeholder of the removed name {}", placeholder.name);
             self.plane.propose_without_waiting(TargetChange::replace(Some(placeholder), None));
         }

@@ -5,7 +5,8 @@
 use super::LOOKBACK;
 use crate::hosts::check_service::{CheckMessage, CheckService};
 use crate::hosts::checks::JOB;
-use crate::hosts::inherited_series::{InheritedSeries, KnownChecks, SeriesValues};
+use crate::hosts::inherited_series::{InheritedSeries, SeriesValues, times_query};
+use crate::hosts::known_checks::KnownChecks;
 use crate::metrics::query_service::QueryService;
 use crate::system::clock::wall_ms;
 use crate::system::threads::{join, spawn};
@@ -38,6 +39,7 @@ struct RunningSearch {
 
 struct FoundSeries {
     values: SeriesValues,
+    times: SeriesValues,
     is_whole: bool,
 }
 
@@ -88,7 +90,7 @@ impl CheckTakeover {
         match search.result.try_recv() {
             Err(TryRecvError::Empty) => return,
             Ok(Ok(found)) => {
-                self.inherited.set_found(found.values, known);
+                self.inherited.set_found(found.values, &found.times, known);
                 self.search_at.take_if(|_| found.is_whole && is_after_overlap);
             }
             Ok(Err(why)) => self.warn(&why),
@@ -137,16 +139,23 @@ impl Drop for RunningSearch {
 }
 
 fn find(queries: &QueryService, caller: &CallerHandle) -> Result<FoundSeries, QueryError> {
-    let promql = format!(r#"{{job="{JOB}"}}"#);
     queries.run(caller, |query| {
-        let output = query.engine.instant(&promql, query.now_ms, query.limits, query.deadline)?;
-        let series = if let QueryOutput::Vector(series) = output { series } else { Vec::new() };
-        let values = series.into_iter().map(|(labels, sample)| {
-            let pairs = labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned()));
-            (Labels::new(pairs.collect()), sample.value)
-        });
-        Ok(FoundSeries { values: values.collect(), is_whole: query.warnings().is_empty() })
+        let read = |promql: &str| {
+            query.engine.instant(promql, query.now_ms, query.limits, query.deadline).map(values_of)
+        };
+        let values = read(&format!(r#"{{job="{JOB}"}}"#))?;
+        let times = read(&times_query())?;
+        Ok(FoundSeries { values, times, is_whole: query.warnings().is_empty() })
     })
+}
+
+fn values_of(output: QueryOutput) -> SeriesValues {
+    let QueryOutput::Vector(series) = output else { return SeriesValues::new() };
+    let values = series.into_iter().map(|(labels, sample)| {
+        let pairs = labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned()));
+        (Labels::new(pairs.collect()), sample.value)
+    });
+    values.collect()
 }
 
 /// By then a former leader has noticed that it is none.
