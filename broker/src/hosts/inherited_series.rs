@@ -131,6 +131,7 @@ fn newest_results_ms(times: &SeriesValues) -> BTreeMap<CheckKey, i64> {
     for (labels, seconds) in times {
         // A result with external labels says nothing about a local check. A machine always has further labels.
         if labels.value("check").is_none() || added_labels(labels).0.is_empty() {
+            #[expect(clippy::cast_possible_truncation, reason = "a sample's time was an i64")]
             let at_ms = (seconds * 1000.0) as i64;
             let newest = newest_ms.entry(owned_key_of(labels)).or_insert(at_ms);
             *newest = at_ms.max(*newest);
