@@ -16,7 +16,6 @@ use super::check_service::CheckMessage;
 use crate::parts::BrokerParts;
 use crate::system::error::BrokerError;
 use std::sync::mpsc::Receiver;
-use std::time::Duration;
 
 /// Starts this feature's background threads.
 pub(crate) fn start(
@@ -29,6 +28,3 @@ pub(crate) fn start(
     series_ends::start(parts, services)?;
     liveness::start(parts, services)
 }
-
-/// How far back a query looks for a series' last sample.
-const LOOKBACK: Duration = Duration::from_secs(300);

@@ -3,7 +3,6 @@
 //! The store notes such interruptions, and an [`EndSearch`] judges what all brokers have. A search is repeated at growing
 //! distances while a broker has not answered or a section is in doubt, until queries no longer look back that far.
 
-use super::LOOKBACK;
 use crate::hosts::HostServices;
 use crate::metrics::write_service::WriteService;
 use crate::parts::BrokerParts;
@@ -167,6 +166,8 @@ const HOSTS_AT_ONCE: usize = 64;
 /// By then most hosts have sent a row of each section.
 const FIRST_WAIT: Duration = Duration::from_secs(1);
 const WAIT_MAX: Duration = Duration::from_secs(30);
+/// How far back a query looks for a series' last sample.
+pub(super) const LOOKBACK: Duration = Duration::from_secs(300);
 /// At most about 100 MB.
 const MARKERS_MAX: usize = 50_000;
 /// The time between two seals.

@@ -2,7 +2,7 @@
 //!
 //! The former leader may go on writing for a moment, and its samples may be out of reach until it is back.
 
-use super::LOOKBACK;
+use super::series_ends::LOOKBACK;
 use crate::hosts::check_service::{CheckMessage, CheckService};
 use crate::hosts::checks::JOB;
 use crate::hosts::inherited_series::{InheritedSeries, SeriesValues, times_query};
