@@ -421,11 +421,20 @@ impl<'a> EvidenceGatherer<'a> {
         }
 
         // Without `for`, a wait could lose the alert of a short event, so it needs a sign of old samples.
-        let recent_ms = round.query_ms - RECENT_MS;
-        self.rule.facts.window_ms == 0
-            && self
-                .newest_sample_s(alert, round)
-                .is_some_and(|seconds| seconds * 1000.0 < recent_ms as f64)
+        if self.rule.facts.window_ms > 0 {
+            return false;
+        }
+        let has_waited = alert.active_ms < round.now_ms;
+        let recent_s = (round.query_ms - RECENT_MS) as f64 / 1000.0;
+        if has_waited
+            || self.newest_sample_s(alert, round).is_some_and(|newest_s| newest_s < recent_s)
+        {
+            return true;
+        }
+
+        // The newer samples may have come within reach only after the rule's own query.
+        let series = alert.series.without_name();
+        self.ask(self.rule.query(), round).is_ok_and(|holding| !holding.contains(&series))
     }
 
     /// Returns the time of the newest sample behind an alert, or else of the newest that its host has of that metric.

@@ -7,8 +7,8 @@ use super::rule::{RESOLUTION, RuleState, stale_marker};
 use super::source::{RecordedSample, RuleDataSource, RuleSettings};
 use crate::alert::ReportedAlert;
 use crate::default_rules::DEFAULT_RULES_NAME;
-use crate::labels::ALERT_NAME;
-use crate::rule_file::{RuleDefinition, RuleKind};
+use crate::labels::{ALERT_NAME, LabelSet};
+use crate::rule_file::{DEFAULT_INTERVAL_MS, RuleDefinition, RuleKind};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use strobe_promql::{NAME, SeriesLabels};
@@ -18,6 +18,9 @@ use strobe_promql::{NAME, SeriesLabels};
 pub struct InheritedState {
     alerts: Vec<InheritedAlert>,
     rules: Vec<RuleState>,
+    /// When each alert's `ALERTS_FOR_STATE` was last written, in seconds.
+    recorded_s: HashMap<LabelSet, f64>,
+    default_interval_ms: Option<i64>,
 }
 
 #[derive(Debug)]
@@ -35,6 +38,7 @@ struct SuccessorRule<'a> {
     rule: &'a mut RuleState,
     settings: &'a RuleSettings,
     is_default: bool,
+    interval_ms: i64,
 }
 
 impl InheritedState {
@@ -65,7 +69,17 @@ impl InheritedState {
         alerts.extend(recorded.samples.iter().filter_map(InheritedAlert::pending));
         let interrupted = source.query(INTERRUPTED_ALERTS, now_ms).unwrap_or_default();
         alerts.extend(interrupted.samples.iter().filter_map(InheritedAlert::interrupted));
-        Self { alerts, rules: Vec::new() }
+
+        let times = source.query(RECORDED_TIMES, now_ms).unwrap_or_default().samples;
+        let recorded_s =
+            times.iter().map(|time| (time.labels.iter().collect(), time.value)).collect();
+        Self { alerts, recorded_s, ..Self::default() }
+    }
+
+    /// Sets the interval of the groups that name none.
+    #[doc(hidden)]
+    pub fn set_default_interval(&mut self, interval_ms: i64) {
+        self.default_interval_ms = Some(interval_ms);
     }
 
     /// Gives each alert to its rule among `groups`, and ends the series that no rule continues. Returns the
@@ -79,9 +93,11 @@ impl InheritedState {
         let mut by_name = HashMap::<String, Vec<SuccessorRule<'_>>>::new();
         for RuleGroupState { rules, settings, group } in groups {
             let is_default = group.file == DEFAULT_RULES_NAME;
+            let interval_ms =
+                group.interval_ms.or(self.default_interval_ms).unwrap_or(DEFAULT_INTERVAL_MS);
             for rule in rules {
                 let namesakes = by_name.entry(rule.definition.name.clone()).or_default();
-                namesakes.push(SuccessorRule { rule, settings, is_default });
+                namesakes.push(SuccessorRule { rule, settings, is_default, interval_ms });
             }
         }
 
@@ -96,6 +112,13 @@ impl InheritedState {
             }
         }
 
+        // The rules ran until then at least. A series of another name is a sender's, and says nothing of that.
+        let own = self
+            .recorded_s
+            .iter()
+            .filter(|(labels, _)| by_name.contains_key(labels.value(ALERT_NAME)));
+        let last_round_s = own.map(|(_, seconds)| *seconds).fold(0.0, f64::max);
+
         let mut ended = Vec::new();
         for mut inherited in self.alerts {
             // A rule that has moved to another file or group has a new id, and is known by name and labels.
@@ -104,10 +127,23 @@ impl InheritedState {
             let fitting = namesakes.filter(|successor| successor.could_continue(&inherited.alert));
             let successor =
                 fitting.min_by_key(|successor| successor.rule.definition.id != inherited.rule_id);
-            let Some(SuccessorRule { rule, settings, is_default }) = successor else {
+            let Some(SuccessorRule { rule, settings, is_default, interval_ms }) = successor else {
                 ended.extend(inherited.report.map(|report| end(report, now_ms)));
                 continue;
             };
+
+            // Its stale marker may be out of reach, or a leader that could not read the series has written none.
+            let written_every_s = (*interval_ms + WRITE_DELAY_MS) as f64 / 1000.0;
+            let recorded_s = self.recorded_s.get(&inherited.alert.labels);
+            if inherited.report.is_none()
+                && recorded_s.is_some_and(|seconds| seconds + written_every_s < last_round_s)
+            {
+                if !rule.alerts.contains_key(&inherited.alert.labels.fingerprint()) {
+                    ended_series
+                        .extend(inherited.alert.samples().into_iter().map(|sample| sample.labels));
+                }
+                continue;
+            }
 
             if !inherited.resume(&rule.definition, now_ms) {
                 continue;
@@ -258,5 +294,8 @@ fn end(mut report: ReportedAlert, now_ms: i64) -> ReportedAlert {
 const INTERRUPTED_ALERTS: &str = "(last_over_time(timestamp(ALERTS_FOR_STATE)[1h:1m]) \
     == last_over_time((timestamp(ALERTS_FOR_STATE) <= time() - 240)[1h:1m])) \
     - last_over_time(ALERTS_FOR_STATE[1h])";
+const RECORDED_TIMES: &str = "timestamp(ALERTS_FOR_STATE)";
+/// How much longer than its group's interval the samples of a pending alert can be apart, as around a failover.
+const WRITE_DELAY_MS: i64 = 45_000;
 /// Prometheus' grace period: the least that remains of `for` after an outage.
 const GRACE_MS: i64 = 600_000;

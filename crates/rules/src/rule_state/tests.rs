@@ -12,6 +12,7 @@ use strobe_promql::SeriesLabels;
 
 /// Answers from a script such as `x > 9: a=10 b=12; up: a=1`, in which `a` and `b` are instances. The words
 /// `late`, `fails`, `partial`, `full`, `retired`, `untold` and `silenced` describe the circumstances. `a+` has a further label.
+/// An answer after `once` is given only to the first query.
 #[derive(Default)]
 pub(super) struct ScriptedSource {
     script: String,
@@ -38,10 +39,11 @@ impl RuleDataSource for ScriptedSource {
             return Err("timeout".to_owned());
         }
 
-        let answer = self
-            .script
-            .split("; ")
-            .find_map(|part| part.strip_prefix(expression)?.strip_prefix(": "));
+        let script = self.script.clone();
+        self.script = script.replace(&format!("once {expression}:"), "asked:");
+        let answer = script.split("; ").find_map(|part| {
+            part.trim_start_matches("once ").strip_prefix(expression)?.strip_prefix(": ")
+        });
         let pairs = answer.unwrap_or_default().split(' ').filter_map(|pair| pair.split_once('='));
         let samples = pairs.map(|(instance, value)| RecordedSample {
             labels: labels_of(instance),
@@ -232,6 +234,13 @@ fn right_after_a_failure_a_rule_without_for_waits_only_if_its_sample_is_old() {
     let script = "partial; x > 9: a=10 b=10; timestamp(x): a=20 b=195";
     story.step(200, script, "b fires");
     story.step(230, script, "a fires");
+
+    // The copy has begun to answer between the rule's query and the one for the times.
+    let mut story = AlertStory::prometheus("expr: x > 9");
+    story.step(200, "partial; x > 9: a=10; timestamp(x): a=20", "");
+    story.step(201, "partial; x > 9: a=10; timestamp(x): a=200", "");
+    story.step(202, "partial; once x > 9: b=10; timestamp(x): b=200", "");
+    story.step(203, "partial; once x > 9: c=10", "");
 
     // The event may have left the range by the next round.
     let mut story = AlertStory::prometheus("expr: 'increase(x[1m]) > 0'");

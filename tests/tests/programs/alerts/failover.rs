@@ -3,7 +3,8 @@
 use crate::alerts::receiver::{ReceivedMessage, WebhookReceiver, WebhookReply};
 use crate::alerts::reload::firing;
 use crate::alerts::support::{AlertingSetup, TestStrobe, routing_to};
-use serde_json::json;
+use crate::copies::site::are_settled;
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use strobe_tests::wait;
 
@@ -39,6 +40,40 @@ fn a_successor_repeats_only_what_was_under_way_and_a_lost_quorum_is_told() {
     for name in ["Steady", "UnderWay"] {
         assert_told_once(&hook, name);
     }
+}
+
+/// A third of the series of `ALERTS_FOR_STATE` are on each broker, and a copy answers only a moment after its origin fails.
+#[test]
+fn every_pending_alert_keeps_its_timer_when_the_leader_is_killed() {
+    let hosts =
+        (0..24).map(|host| format!("label_replace(vector(1), 'instance', 'h{host}', '', '')"));
+    let expression = hosts.collect::<Vec<_>>().join(" or ");
+    let rules = format!(
+        "groups:\n- name: g\n  interval: 200ms\n  rules:\n  - {{alert: Slow, for: 1h, expr: \"{expression}\"}}\n"
+    );
+    let mut all = TestStrobe::start_cluster("timers", AlertingSetup::default());
+    for strobe in &all {
+        strobe.http.wait_for("/api/strobe/v1/cluster", |overview| are_settled(overview, 3));
+    }
+    let file = format!("{}/slow.yml", all[0].folder.text());
+    std::fs::write(&file, rules).unwrap();
+    all[0].command(&["rules", "apply", &file, "--yes"]).unwrap();
+
+    let timers = |strobe: &TestStrobe| {
+        let answer =
+            strobe.http.wait_for("/api/v1/alerts", |answer| slow_timers(answer).len() == 24);
+        slow_timers(&answer)
+    };
+    let before = timers(&all[0]);
+
+    // With `wal`, a copy may lack the last second.
+    let copied =
+        "/api/v1/query?query=count(ALERTS_FOR_STATE%7Balertname%3D%22Slow%22%7D%20offset%203s)";
+    all[0].http.wait_for(copied, |answer| answer["data"]["result"][0]["value"][1] == "24");
+    let leader = all.iter().position(|strobe| has_metric(strobe, "alerting_active 1")).unwrap();
+    all[leader].broker.kill();
+
+    assert_eq!(timers(&all[(leader + 1) % 3]), before);
 }
 
 #[test]
@@ -201,6 +236,14 @@ fn assert_told_once(hook: &WebhookReceiver, name: &str) {
 
 fn is_marked(message: &ReceivedMessage) -> bool {
     message.json["strobe"]["mayBeRepeat"] == true
+}
+
+/// Returns the labels and start of each alert `Slow`, in whole seconds like `ALERTS_FOR_STATE`.
+fn slow_timers(answer: &Value) -> BTreeSet<String> {
+    let alerts = answer["data"]["alerts"].as_array().into_iter().flatten();
+    let slow = alerts.filter(|alert| alert["labels"]["alertname"] == "Slow");
+    slow.map(|alert| format!("{} {:.19}", alert["labels"], alert["activeAt"].as_str().unwrap()))
+        .collect()
 }
 
 fn has_metric(strobe: &TestStrobe, line: &str) -> bool {

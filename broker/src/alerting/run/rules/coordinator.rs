@@ -40,6 +40,7 @@ pub(crate) fn start(parts: &BrokerParts, services: &AlertingServices) -> Result<
         auth: Arc::clone(&services.delivery.auth),
         namespace_scopes: kubernetes.confined_namespaces().map(scope_of).collect(),
         queries: Arc::new(services.queries.with_peers(parts.peers.for_rules())),
+        waiting_queries: Arc::clone(&services.queries),
         log_queries: services.log_queries.with_peers(parts.peers.for_rules()),
         restarted_at: (parts.logs.stats().entries > 0).then(monotonic),
         writes: Arc::clone(&services.writes),

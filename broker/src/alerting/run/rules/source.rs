@@ -34,6 +34,8 @@ use strobe_wire::schema::Labels;
 #[derive(Clone)]
 pub(super) struct RuleEnvironment {
     pub(super) queries: Arc<QueryService>,
+    /// Unlike `queries`, these wait for the copy of a broker that has just failed.
+    pub(super) waiting_queries: Arc<QueryService>,
     pub(super) log_queries: LogQueryService,
     /// When the broker started, if it had logs then.
     pub(super) restarted_at: Option<Instant>,
@@ -262,6 +264,18 @@ impl RuleDataSource for BrokerDataSource<'_> {
 }
 
 impl RuleEnvironment {
+    /// Waits until the copy of a broker that has just failed answers, for at most 15 s. That broker has a share of the
+    /// pending alerts, whose timers would begin again.
+    pub(super) fn wait_for_copies(&self) {
+        let outcome = self.waiting_queries.run(&CallerHandle::default(), |query| {
+            let deadline = query.deadline.within(COPY_QUERY_MS_MAX);
+            query.engine.instant("count(ALERTS_FOR_STATE)", query.now_ms, query.limits, deadline)
+        });
+
+        // The queries that follow meet any error again.
+        drop(outcome);
+    }
+
     /// Returns whose series the queries of a group keep apart.
     pub(super) fn query_owners(&self, group: &RuleGroup) -> SeriesOwners {
         match group.name.as_str() {
@@ -323,5 +337,7 @@ fn fits_the_store(sample: &RecordedSample) -> bool {
         })
 }
 
+/// A query waits for a broker with a stalled disk for three quarters of its time.
+const COPY_QUERY_MS_MAX: u64 = 20_000;
 /// Agents try to connect at least every 8 s, and then send their backlog.
 const CATCH_UP_MS: u64 = 30_000;

@@ -56,6 +56,7 @@ impl RuleTenure {
         environment: &RuleEnvironment,
         alerts: &AlertService,
     ) -> Option<Self> {
+        environment.wait_for_copies();
         let firing: Vec<_> = alerts.report(number, |dispatcher, _| {
             dispatcher.alerts().map(|it| it.alert.clone()).collect()
         })?;
@@ -91,6 +92,7 @@ impl RuleTenure {
             old.settings == new.settings && old.default_interval_ms == new.default_interval_ms;
 
         let mut inherited = std::mem::take(&mut self.inherited);
+        inherited.set_default_interval(new.default_interval_ms);
         let mut to_start: HashMap<_, _> =
             new.evaluated_groups().map(|group| (GroupName::of(group), group)).collect();
         self.groups.retain(|_, running| {
