@@ -242,8 +242,14 @@ fn is_marked(message: &ReceivedMessage) -> bool {
 fn slow_timers(answer: &Value) -> BTreeSet<String> {
     let alerts = answer["data"]["alerts"].as_array().into_iter().flatten();
     let slow = alerts.filter(|alert| alert["labels"]["alertname"] == "Slow");
-    slow.map(|alert| format!("{} {:.19}", alert["labels"], alert["activeAt"].as_str().unwrap()))
-        .collect()
+    slow.map(|alert| {
+        format!(
+            "{} {:.19}",
+            alert["labels"],
+            alert["activeAt"].as_str().expect("an alert has a start")
+        )
+    })
+    .collect()
 }
 
 fn has_metric(strobe: &TestStrobe, line: &str) -> bool {
