@@ -31,7 +31,7 @@ use crate::parts::BrokerParts;
 use crate::peers::newest;
 use crate::settings::check_spec::AnyCheck;
 use crate::settings::host_checks::checks_for_all;
-use crate::system::clock::{elapsed_ms, monotonic, wall_ms};
+use crate::system::clock::{elapsed_ms, monotonic, sleep_until, wall_ms};
 use crate::system::error::BrokerError;
 use crate::system::threads::{StopFlag, spawn};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
@@ -287,6 +287,9 @@ impl CheckLoop {
                     self.takeover = Some(self.new_takeover());
                     self.followed_at = None;
                 }
+
+                // The end of a series would be lost if it had the millisecond of a result that has just come.
+                sleep_until(monotonic() + Duration::from_millis(1));
 
                 self.job_watch.set_targets(&targets);
                 targets.iter_mut().for_each(keep_what_runs);
