@@ -214,6 +214,8 @@ impl LinkLoop {
                 back_off.succeeded();
             }
 
+            self.end.refuse_calls();
+
             // Parked instead of asleep, so that dropping the link ends the pause.
             std::thread::park_timeout(back_off.failed());
         }
@@ -275,6 +277,12 @@ impl LinkLoop {
         if session.was_connected() {
             self.addresses.worked();
         }
+
+        // Whoever learns of the end from a failed call must not find the link up.
+        if let Ok(why) = &ended {
+            self.end.trouble(&format!("the connection to {broker} closed: {why}"));
+        }
+        self.end.connected(false);
 
         // The session may have renewed the certificate.
         self.identity = Some(session.finish());

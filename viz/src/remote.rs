@@ -158,8 +158,7 @@ impl RemoteBroker {
     /// Why there is no link, if there is none.
     #[must_use]
     pub fn trouble(&self) -> Option<String> {
-        let why = || self.shared.trouble.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        (!self.is_connected()).then(|| format!("the broker is not connected: {}", why()))
+        (!self.is_connected()).then(|| self.shared.describe_trouble())
     }
 
     /// Whether the link is up.
@@ -191,6 +190,13 @@ impl RemoteEnd {
         self.calls.try_recv().ok()
     }
 
+    /// Answers the waiting calls as those are answered that come while the link is down.
+    pub(crate) fn refuse_calls(&self) {
+        while let Some(call) = self.call() {
+            call.answer(unavailable(503, &self.shared.describe_trouble()));
+        }
+    }
+
     /// Queues an update, or drops and counts it if the queue is full.
     pub fn update(&self, update: FeedUpdate) {
         // Report earlier losses first, so that the live view sees the gap where it is.
@@ -201,6 +207,13 @@ impl RemoteEnd {
         if self.updates.try_send(update).is_err() {
             self.shared.lagged.fetch_add(1, Ordering::Relaxed);
         }
+    }
+}
+
+impl RemoteState {
+    fn describe_trouble(&self) -> String {
+        let why = self.trouble.lock().unwrap_or_else(PoisonError::into_inner);
+        format!("the broker is not connected: {why}")
     }
 }
 

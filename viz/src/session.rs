@@ -293,6 +293,11 @@ impl<'a> BrokerSession<'a> {
     }
 
     fn take_calls(&mut self) {
+        // A call can slip into the queue just as the previous connection ends.
+        if !self.was_connected() {
+            return self.end.refuse_calls();
+        }
+
         while let Some(call) = self.end.call() {
             match self.link.open(self.conn) {
                 Some(stream) => self.send_call(stream, call),
@@ -473,3 +478,55 @@ const PING_EVERY: Duration = Duration::from_secs(1);
 const SILENCE_MAX: Duration = Duration::from_secs(4);
 /// A handshake takes two round trips. A lost datagram is resent after half a second, then after a second.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::backend::CallerHandle;
+    use crate::clock::{clock, wall_s};
+    use crate::remote::pair;
+    use strobe_wire::ids::HostId;
+    use strobe_wire::link::{LinkConfig, LinkSide};
+    use strobe_wire::message::{ApiRequest, RequestOrigin};
+    use strobe_wire::pki::{CertificateAuthority, CertificateRole, CertificateSubject};
+
+    /// No stream can be opened yet, which must not be taken for a busy broker.
+    #[test]
+    fn a_call_from_the_end_of_the_previous_connection_is_told_why_that_ended() {
+        let (remote, end) = pair();
+        end.connected(true);
+        let caller = CallerHandle::default();
+        let answer = remote.begin(ApiRequest::default(), RequestOrigin::default(), &caller, None);
+        end.trouble("no reply");
+        end.connected(false);
+
+        let subject = CertificateSubject { role: CertificateRole::Viz, host: HostId(0) };
+        let authority = CertificateAuthority::create(wall_s()).unwrap();
+        let identity = authority.issue(&subject, wall_s(), 3600).unwrap();
+        let config = LinkConfig {
+            identity: Some(identity.clone()),
+            side: LinkSide::Viz,
+            connections_max: 1,
+            whole_datagrams: true,
+            wall_s: wall_s(),
+            seed: None,
+            accept: None,
+        };
+        let silent = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
+        let broker = silent.local_addr().unwrap();
+        let dir = Path::new("/nonexistent");
+        let parts = SessionParts {
+            link: QuicLink::new(&config).unwrap(),
+            broker,
+            identity,
+            dir,
+            end: &end,
+            brokers: &mut BrokerRotation::new(&broker.to_string(), dir),
+        };
+        BrokerSession::dial(clock(), parts).unwrap().turn(clock());
+
+        let body = answer.unwrap().try_recv().unwrap().response.body;
+        let body = String::from_utf8_lossy(&body);
+        assert!(body.contains("the broker is not connected: no reply"), "{body}");
+    }
+}
