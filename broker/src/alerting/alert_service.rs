@@ -174,6 +174,15 @@ impl AlertService {
         let coordinator = lock(&self.coordinator);
         problems.extend(coordinator.gate().obstacle("alerting"));
         problems.extend(coordinator.is_unrecorded().then(|| UNRECORDED.to_owned()));
+
+        let unsaved_count =
+            coordinator.dispatcher().map_or(0, AlertDispatcher::unsaved_timer_count);
+        if unsaved_count > 0 {
+            problems.push(format!(
+                "too many alerts are pending to save the timers of {unsaved_count} of them: after a restart or a \
+                 failover, alerts may fire early or late"
+            ));
+        }
         problems
     }
 

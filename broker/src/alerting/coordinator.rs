@@ -211,10 +211,13 @@ impl AlertCoordinator {
             return;
         }
 
+        let mut dispatcher = snapshot.restore(Arc::clone(&self.config), seed, now.wall_ms);
+        dispatcher.begin_epoch(snapshot.fence.epoch);
+
         self.tenure += 1;
         self.stage = CoordinatorStage::Holding(Box::new(EpochHolding {
             id: self.tenure,
-            dispatcher: snapshot.restore(Arc::clone(&self.config), seed, now.wall_ms),
+            dispatcher,
             writer: RecordWriter::new(snapshot),
             sends: SendQueue::default(),
             last_input: 0,

@@ -20,6 +20,7 @@ mod failures;
 mod flush;
 mod grouping;
 mod intake;
+mod pending;
 mod people;
 mod persistence;
 mod sending;

@@ -11,6 +11,8 @@
 pub mod alert;
 pub use strobe_config::labels;
 pub mod notification;
+#[doc(hidden)]
+pub mod pending_timer;
 
 // What all configuration files are read with.
 pub use strobe_config::{duration, yaml};

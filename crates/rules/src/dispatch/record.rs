@@ -35,6 +35,8 @@ pub(super) enum RecordTable {
     History = 7,
     Deliveries = 8,
     Tokens = 9,
+    PendingTimers = 10,
+    PendingMark = 11,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -122,7 +124,7 @@ pub const RECORD_BYTES_MAX: usize = 96 << 10;
 /// The table of silences, which can be restored without the others.
 pub const SILENCE_TABLE: u8 = RecordTable::Silences as u8;
 const FORMAT_VERSION: u8 = 1;
-const TABLES: [RecordTable; 9] = [
+const TABLES: [RecordTable; 11] = [
     RecordTable::Silences,
     RecordTable::Alerts,
     RecordTable::Groups,
@@ -132,4 +134,6 @@ const TABLES: [RecordTable; 9] = [
     RecordTable::History,
     RecordTable::Deliveries,
     RecordTable::Tokens,
+    RecordTable::PendingTimers,
+    RecordTable::PendingMark,
 ];

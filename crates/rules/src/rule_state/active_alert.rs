@@ -3,6 +3,7 @@
 use super::source::{RecordedSample, RuleSettings};
 use crate::alert::{ReportedAlert, RuleOrigin};
 use crate::labels::LabelSet;
+use crate::pending_timer::PendingBreaks;
 use crate::rule_file::{ALERTS, RuleDefinition};
 use strobe_promql::{NAME, SeriesLabels, number};
 
@@ -32,15 +33,6 @@ pub struct ActiveAlert {
     pub(super) has_new_rule: bool,
     /// Whether its rule would give it more labels by now than it began with.
     pub(super) has_kept_labels: bool,
-}
-
-/// The times in which the condition of a pending alert did not hold.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct PendingBreaks {
-    /// The length of those that are over.
-    past_ms: i64,
-    /// When the present one began.
-    pub(super) since_ms: Option<i64>,
 }
 
 /// Why it is unknown whether an alert holds.
@@ -206,17 +198,6 @@ impl ActiveAlert {
             RecordedSample { labels: state, value: 1.0 },
             RecordedSample { labels: for_state, value: active_seconds },
         ]
-    }
-}
-
-impl PendingBreaks {
-    /// Returns one break that has lasted since the alert became pending.
-    pub(super) fn whole(active_ms: i64) -> Self {
-        Self { past_ms: 0, since_ms: Some(active_ms) }
-    }
-
-    fn total_ms(self, now_ms: i64) -> i64 {
-        self.past_ms + self.since_ms.map_or(0, |since_ms| (now_ms - since_ms).max(0))
     }
 }
 

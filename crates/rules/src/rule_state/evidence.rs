@@ -415,7 +415,7 @@ impl<'a> EvidenceGatherer<'a> {
         if self.rule.is_logql() {
             return false;
         }
-        // `for` may have been restored from such older samples too.
+        // A condition that has lasted for all of `for` loses little by a short wait.
         if self.rule.for_ms > 0 {
             return true;
         }
@@ -556,8 +556,12 @@ impl SeriesIndex {
 
 /// Returns whether an alert was held back for a lost host that is up again.
 pub(super) fn has_host_returned(alert: &ActiveAlert, round: &mut EvaluationRound<'_>) -> bool {
-    alert.unknown_reason().is_some_and(|reason| reason == lost(alert.series.value(INSTANCE)))
+    is_held_for_lost_host(alert)
         && round.liveness().is_ok_and(|table| table.of(&alert.series) == SourceLiveness::Up)
+}
+
+pub(super) fn is_held_for_lost_host(alert: &ActiveAlert) -> bool {
+    alert.unknown_reason().is_some_and(|reason| reason == lost(alert.series.value(INSTANCE)))
 }
 
 fn lost(instance: &str) -> String {

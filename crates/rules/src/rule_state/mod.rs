@@ -30,6 +30,9 @@ mod restore;
 mod restore_tests;
 mod round;
 mod rule;
+mod saved_timers;
+#[cfg(test)]
+mod saved_timers_tests;
 mod source;
 mod subset_index;
 #[cfg(test)]

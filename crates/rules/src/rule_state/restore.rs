@@ -7,8 +7,9 @@ use super::rule::{RESOLUTION, RuleState, stale_marker};
 use super::source::{RecordedSample, RuleDataSource, RuleSettings};
 use crate::alert::ReportedAlert;
 use crate::default_rules::DEFAULT_RULES_NAME;
-use crate::labels::{ALERT_NAME, LabelSet};
-use crate::rule_file::{DEFAULT_INTERVAL_MS, RuleDefinition, RuleKind};
+use crate::labels::ALERT_NAME;
+use crate::pending_timer::{PendingBreaks, PendingTimer, SavedTimers};
+use crate::rule_file::{RuleDefinition, RuleKind};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use strobe_promql::{NAME, SeriesLabels};
@@ -18,9 +19,8 @@ use strobe_promql::{NAME, SeriesLabels};
 pub struct InheritedState {
     alerts: Vec<InheritedAlert>,
     rules: Vec<RuleState>,
-    /// When each alert's `ALERTS_FOR_STATE` was last written, in seconds.
-    recorded_s: HashMap<LabelSet, f64>,
-    default_interval_ms: Option<i64>,
+    /// Alerts that are in `ALERTS_FOR_STATE`. Their series end unless they are among `alerts`.
+    recorded: Vec<ActiveAlert>,
 }
 
 #[derive(Debug)]
@@ -38,7 +38,6 @@ struct SuccessorRule<'a> {
     rule: &'a mut RuleState,
     settings: &'a RuleSettings,
     is_default: bool,
-    interval_ms: i64,
 }
 
 impl InheritedState {
@@ -61,25 +60,37 @@ impl InheritedState {
         now_ms: i64,
         source: &mut dyn RuleDataSource,
     ) -> Self {
-        let mut alerts: Vec<_> =
-            firing.into_iter().filter_map(|it| InheritedAlert::firing(it, now_ms)).collect();
-
-        // If these fail, `for` only begins again.
-        let recorded = source.query(ALERTS_FOR_STATE, now_ms).unwrap_or_default();
-        alerts.extend(recorded.samples.iter().filter_map(InheritedAlert::pending));
-        let interrupted = source.query(INTERRUPTED_ALERTS, now_ms).unwrap_or_default();
-        alerts.extend(interrupted.samples.iter().filter_map(InheritedAlert::interrupted));
-
-        let times = source.query(RECORDED_TIMES, now_ms).unwrap_or_default().samples;
-        let recorded_s =
-            times.iter().map(|time| (time.labels.iter().collect(), time.value)).collect();
-        Self { alerts, recorded_s, ..Self::default() }
+        Self::restore_saved(firing, None, now_ms, source)
     }
 
-    /// Sets the interval of the groups that name none.
+    /// Like [`Self::restore`], but `ALERTS_FOR_STATE` counts only if the saved timers may lack some.
     #[doc(hidden)]
-    pub fn set_default_interval(&mut self, interval_ms: i64) {
-        self.default_interval_ms = Some(interval_ms);
+    pub fn restore_saved(
+        firing: Vec<ReportedAlert>,
+        saved: Option<SavedTimers>,
+        now_ms: i64,
+        source: &mut dyn RuleDataSource,
+    ) -> Self {
+        let mut alerts: Vec<_> =
+            firing.into_iter().filter_map(|it| InheritedAlert::firing(it, now_ms)).collect();
+        let is_complete = saved.as_ref().is_some_and(|saved| saved.is_complete);
+        if let Some(SavedTimers { timers, saved_ms, .. }) = saved {
+            let restore_timer = |timer| InheritedAlert::of_timer(timer, saved_ms, now_ms);
+            alerts.extend(timers.into_iter().filter_map(restore_timer));
+        }
+
+        // If a query fails, series stay for the look-back, or `for` begins again.
+        let recorded = source.query(ALERTS_FOR_STATE, now_ms).unwrap_or_default();
+        let recorded = recorded.samples.iter().filter_map(InheritedAlert::pending);
+        if is_complete {
+            let recorded = recorded.map(|inherited| inherited.alert).collect();
+            return Self { alerts, recorded, ..Self::default() };
+        }
+
+        alerts.extend(recorded);
+        let interrupted = source.query(INTERRUPTED_ALERTS, now_ms).unwrap_or_default();
+        alerts.extend(interrupted.samples.iter().filter_map(InheritedAlert::interrupted));
+        Self { alerts, ..Self::default() }
     }
 
     /// Gives each alert to its rule among `groups`, and ends the series that no rule continues. Returns the
@@ -93,11 +104,9 @@ impl InheritedState {
         let mut by_name = HashMap::<String, Vec<SuccessorRule<'_>>>::new();
         for RuleGroupState { rules, settings, group } in groups {
             let is_default = group.file == DEFAULT_RULES_NAME;
-            let interval_ms =
-                group.interval_ms.or(self.default_interval_ms).unwrap_or(DEFAULT_INTERVAL_MS);
             for rule in rules {
                 let namesakes = by_name.entry(rule.definition.name.clone()).or_default();
-                namesakes.push(SuccessorRule { rule, settings, is_default, interval_ms });
+                namesakes.push(SuccessorRule { rule, settings, is_default });
             }
         }
 
@@ -112,12 +121,13 @@ impl InheritedState {
             }
         }
 
-        // The rules ran until then at least. A series of another name is a sender's, and says nothing of that.
-        let own = self
-            .recorded_s
-            .iter()
-            .filter(|(labels, _)| by_name.contains_key(labels.value(ALERT_NAME)));
-        let last_round_s = own.map(|(_, seconds)| *seconds).fold(0.0, f64::max);
+        // The predecessor may have failed before the stale markers of an alert were stored.
+        for alert in self.recorded {
+            let mut namesakes = by_name.get(alert.labels.value(ALERT_NAME)).into_iter().flatten();
+            if namesakes.any(|successor| successor.could_continue(&alert)) {
+                ended_series.extend(alert.samples().map(|sample| sample.labels));
+            }
+        }
 
         let mut ended = Vec::new();
         for mut inherited in self.alerts {
@@ -127,23 +137,10 @@ impl InheritedState {
             let fitting = namesakes.filter(|successor| successor.could_continue(&inherited.alert));
             let successor =
                 fitting.min_by_key(|successor| successor.rule.definition.id != inherited.rule_id);
-            let Some(SuccessorRule { rule, settings, is_default, interval_ms }) = successor else {
+            let Some(SuccessorRule { rule, settings, is_default }) = successor else {
                 ended.extend(inherited.report.map(|report| end(report, now_ms)));
                 continue;
             };
-
-            // Its stale marker may be out of reach, or a leader that could not read the series has written none.
-            let written_every_s = (*interval_ms + WRITE_DELAY_MS) as f64 / 1000.0;
-            let recorded_s = self.recorded_s.get(&inherited.alert.labels);
-            if inherited.report.is_none()
-                && recorded_s.is_some_and(|seconds| seconds + written_every_s < last_round_s)
-            {
-                if !rule.alerts.contains_key(&inherited.alert.labels.fingerprint()) {
-                    ended_series
-                        .extend(inherited.alert.samples().into_iter().map(|sample| sample.labels));
-                }
-                continue;
-            }
 
             if !inherited.resume(&rule.definition, now_ms) {
                 continue;
@@ -200,6 +197,24 @@ impl InheritedAlert {
             report: Some(report),
             interrupted_after_ms: None,
         })
+    }
+
+    /// Returns `None` if the rules have not run for too long.
+    fn of_timer(timer: PendingTimer, saved_ms: i64, now_ms: i64) -> Option<Self> {
+        let outage_ms = now_ms.saturating_sub(saved_ms);
+        if outage_ms > OUTAGE_TOLERANCE_MS {
+            return None;
+        }
+
+        let rule_id = timer.rule_id.clone();
+        let mut alert = ActiveAlert::of_timer(timer, saved_ms, now_ms);
+        let mut interrupted_after_ms = None;
+        if outage_ms > COUNTED_OUTAGE_MS {
+            interrupted_after_ms = Some(alert.held_for_ms(saved_ms).max(0));
+            alert.breaks = PendingBreaks::default();
+            alert.provenance = AlertProvenance::Restored;
+        }
+        Some(Self { alert, rule_id, report: None, interrupted_after_ms })
     }
 
     fn pending(sample: &RecordedSample) -> Option<Self> {
@@ -294,8 +309,9 @@ fn end(mut report: ReportedAlert, now_ms: i64) -> ReportedAlert {
 const INTERRUPTED_ALERTS: &str = "(last_over_time(timestamp(ALERTS_FOR_STATE)[1h:1m]) \
     == last_over_time((timestamp(ALERTS_FOR_STATE) <= time() - 240)[1h:1m])) \
     - last_over_time(ALERTS_FOR_STATE[1h])";
-const RECORDED_TIMES: &str = "timestamp(ALERTS_FOR_STATE)";
-/// How much longer than its group's interval the samples of a pending alert can be apart, as around a failover.
-const WRITE_DELAY_MS: i64 = 45_000;
+/// An outage up to this long counts towards `for`. It is a query's look-back, as for `ALERTS_FOR_STATE`.
+const COUNTED_OUTAGE_MS: i64 = 300_000;
+/// Prometheus' outage tolerance.
+const OUTAGE_TOLERANCE_MS: i64 = 3_600_000;
 /// Prometheus' grace period: the least that remains of `for` after an outage.
 const GRACE_MS: i64 = 600_000;

@@ -80,33 +80,3 @@ fn the_time_spent_pending_outlasts_an_outage_of_up_to_an_hour() {
         assert_eq!(firing_minute(wait, &course), Some(minute), "for {wait}: {course:?}");
     }
 }
-
-/// A leader that could not read an alert's series has written no stale marker for it either.
-#[test]
-fn a_pending_alert_that_an_earlier_leader_did_not_continue_begins_again() {
-    for (other_minutes, wanted_minute) in [(0, 0), (3, 4)] {
-        let (recorded, mut options) = (SeriesOverlay::hiding_store(), ReadOptions::default());
-        options.overlay = Some(recorded.clone());
-        let engine = QueryEngine::new(Store::empty()).with_options(options);
-        let mut source = RecordingSource { engine, recorded, holds: true };
-        let file = file_of(&["alert: A, expr: x, for: 2m", "alert: Other, expr: vector(1)"]);
-        let new_group = || RuleGroupState::new(file.groups[0].clone(), RuleSettings::default());
-        new_group().evaluate(START_MS, &mut source);
-
-        source.holds = false;
-        let mut unrestored = new_group();
-        for minute in 1..=other_minutes {
-            unrestored.evaluate(START_MS + minute * MINUTE_MS, &mut source);
-        }
-
-        source.holds = true;
-        let now_ms = START_MS + 4 * MINUTE_MS;
-        let mut group = new_group();
-        let inherited = InheritedState::restore(Vec::new(), now_ms, &mut source);
-        inherited.distribute(std::slice::from_mut(&mut group), now_ms, &mut source);
-        group.evaluate(now_ms + 1, &mut source);
-
-        let alert = group.rules[0].alerts().next().unwrap();
-        assert_eq!((alert.active_ms - START_MS) / MINUTE_MS, wanted_minute);
-    }
-}

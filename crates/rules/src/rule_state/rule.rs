@@ -1,13 +1,14 @@
 //! One evaluation of one rule: from its query's result to changed alerts and samples to record.
 
 use super::absent_hosts::{AbsentHosts, NOT_ALWAYS_ON, is_switched_off};
-use super::active_alert::{ActiveAlert, AlertProvenance, DoubtCause, PendingBreaks};
+use super::active_alert::{ActiveAlert, AlertProvenance, DoubtCause};
 use super::admission::admit;
 use super::evidence::{AbsenceVerdict, DataGap, EvidenceGatherer, RETIRED, has_host_returned};
 use super::round::{EvaluationRound, INSTANCE, UP};
 use super::source::RecordedSample;
 use crate::default_rules::is_heartbeat;
 use crate::labels::{ALERT_NAME, LabelFingerprint, LabelSet};
+use crate::pending_timer::PendingBreaks;
 use crate::rule_file::{RuleDefinition, RuleKind};
 use crate::rule_template::{TemplateContext, sample_value};
 use gotmpl::Value;

@@ -17,7 +17,7 @@ use strobe_promql::SeriesLabels;
 pub(super) struct ScriptedSource {
     script: String,
     pub(super) log: String,
-    for_states: Vec<RecordedSample>,
+    pub(super) for_states: Vec<RecordedSample>,
     recording_rules: RecordingRules,
     outages: Vec<DataOutage>,
 }
@@ -25,6 +25,15 @@ pub(super) struct ScriptedSource {
 pub(super) struct AlertStory {
     pub(super) state: RuleGroupState,
     pub(super) source: ScriptedSource,
+}
+
+impl ScriptedSource {
+    /// Makes `ALERTS_FOR_STATE` say that the alert `A` has been active since `second`.
+    pub(super) fn set_for_state(&mut self, instance: &str, second: u16) {
+        let mut labels = labels_of(instance);
+        labels.set("alertname", "A".to_owned());
+        self.for_states = vec![RecordedSample { labels, value: second.into() }];
+    }
 }
 
 impl RuleDataSource for ScriptedSource {

@@ -42,7 +42,7 @@ fn a_successor_repeats_only_what_was_under_way_and_a_lost_quorum_is_told() {
     }
 }
 
-/// A third of the series of `ALERTS_FOR_STATE` are on each broker, and a copy answers only a moment after its origin fails.
+/// `ALERTS_FOR_STATE` has only whole seconds, so equal times show that the timers were replicated.
 #[test]
 fn every_pending_alert_keeps_its_timer_when_the_leader_is_killed() {
     let hosts =
@@ -66,10 +66,8 @@ fn every_pending_alert_keeps_its_timer_when_the_leader_is_killed() {
     };
     let before = timers(&all[0]);
 
-    // With `wal`, a copy may lack the last second.
-    let copied =
-        "/api/v1/query?query=count(ALERTS_FOR_STATE%7Balertname%3D%22Slow%22%7D%20offset%203s)";
-    all[0].http.wait_for(copied, |answer| answer["data"]["result"][0]["value"][1] == "24");
+    // An answer to a later change shows that the timers are replicated.
+    all[0].http.fire(&[json!({ "alertname": "Later" })]);
     let leader = all.iter().position(|strobe| has_metric(strobe, "alerting_active 1")).unwrap();
     all[leader].broker.kill();
 
@@ -238,16 +236,12 @@ fn is_marked(message: &ReceivedMessage) -> bool {
     message.json["strobe"]["mayBeRepeat"] == true
 }
 
-/// Returns the labels and start of each alert `Slow`, in whole seconds like `ALERTS_FOR_STATE`.
+/// Returns the labels and start of each alert `Slow`.
 fn slow_timers(answer: &Value) -> BTreeSet<String> {
     let alerts = answer["data"]["alerts"].as_array().into_iter().flatten();
     let slow = alerts.filter(|alert| alert["labels"]["alertname"] == "Slow");
     slow.map(|alert| {
-        format!(
-            "{} {:.19}",
-            alert["labels"],
-            alert["activeAt"].as_str().expect("an alert has a start")
-        )
+        format!("{} {}", alert["labels"], alert["activeAt"].as_str().expect("an alert has a start"))
     })
     .collect()
 }

@@ -18,6 +18,7 @@ use strobe_rules::alert::ReportedAlert;
 use strobe_rules::duration::format_ms;
 use strobe_rules::labels::LabelSet;
 use strobe_rules::log_rules::KeywordWatch;
+use strobe_rules::pending_timer::TimerChange;
 use strobe_rules::rule_state::{InheritedState, RuleGroupState, RuleState};
 
 /// All that is dropped when another broker takes over.
@@ -30,6 +31,8 @@ pub(super) struct RuleTenure {
     /// The predecessor's alerts, until the first rules are loaded.
     inherited: InheritedState,
     ledger: AlertLedger,
+    /// What has happened to pending alerts since the last report.
+    timer_changes: Vec<TimerChange>,
     /// The alerts about rules that fire.
     troubles: HashMap<LabelSet, ReportedAlert>,
     began_at: Instant,
@@ -50,7 +53,7 @@ struct RunningGroup {
 }
 
 impl RuleTenure {
-    /// Takes over the alerts that fire. Returns `None` if the tenure is over already.
+    /// Takes over the pending and firing alerts. Returns `None` if the tenure is over already.
     pub(super) fn begin(
         number: u64,
         environment: &RuleEnvironment,
@@ -60,6 +63,7 @@ impl RuleTenure {
         let firing: Vec<_> = alerts.report(number, |dispatcher, _| {
             dispatcher.alerts().map(|it| it.alert.clone()).collect()
         })?;
+        let timers = alerts.report(number, |dispatcher, _| dispatcher.saved_timers())?;
         // No rule owns the alerts about rules, so `review_troubles` carries them on instead.
         let (troubles, firing): (Vec<_>, Vec<_>) =
             firing.into_iter().partition(RuleTrouble::has_raised);
@@ -72,8 +76,9 @@ impl RuleTenure {
             environment: environment.clone(),
             rule_set: Arc::default(),
             groups: BTreeMap::new(),
-            inherited: InheritedState::restore(firing, wall_ms(), &mut source),
+            inherited: InheritedState::restore_saved(firing, timers, wall_ms(), &mut source),
             ledger: AlertLedger::default(),
+            timer_changes: Vec::new(),
             troubles: troubles.into_iter().map(|alert| (alert.labels.clone(), alert)).collect(),
             began_at: monotonic(),
             review_ms: 0,
@@ -92,7 +97,6 @@ impl RuleTenure {
             old.settings == new.settings && old.default_interval_ms == new.default_interval_ms;
 
         let mut inherited = std::mem::take(&mut self.inherited);
-        inherited.set_default_interval(new.default_interval_ms);
         let mut to_start: HashMap<_, _> =
             new.evaluated_groups().map(|group| (GroupName::of(group), group)).collect();
         self.groups.retain(|_, running| {
@@ -136,6 +140,8 @@ impl RuleTenure {
         firing.sort_by_key(|alert| alert.starts_ms);
         (self.ledger, self.review_ms) = (AlertLedger::default(), 0);
         firing.into_iter().chain(ended).for_each(|alert| self.ledger.apply(alert));
+        self.timer_changes = vec![TimerChange::EndAll];
+        self.timer_changes.extend(statuses.clone().flat_map(|status| status.state.timers()));
 
         let published =
             statuses.map(|status| (GroupName::of(status.state.group()), Arc::clone(status)));
@@ -170,6 +176,7 @@ impl RuleTenure {
                 // A reload may have replaced the group while its round was running.
                 let Some(running) = self.groups.get_mut(&group_id) else { return };
                 changes.into_iter().for_each(|alert| self.ledger.apply(alert));
+                self.timer_changes.extend(status.state.timer_changes_since(&running.status.state));
                 if std::mem::take(&mut running.idle_reviews) >= HEARTBEAT_REVIEWS_MAX
                     && running.is_heartbeat()
                 {
@@ -193,15 +200,18 @@ impl RuleTenure {
     /// Hands what has changed to routing.
     pub(super) fn report(&mut self, alerts: &AlertService) {
         let now_ms = elapsed_ms(self.began_at);
-        if self.review_ms <= now_ms {
+        let is_review_due = self.review_ms <= now_ms;
+        if is_review_due {
             self.review_ms = now_ms + REVIEW_EVERY_MS;
             self.ledger.offer_refused_again();
             self.review_idle_groups();
             self.review_troubles();
         }
 
-        if self.ledger.has_unreported() {
+        if is_review_due || self.ledger.has_unreported() || !self.timer_changes.is_empty() {
+            // As one input, the end of a timer is never stored without the alert that it has fired.
             alerts.report(self.number, |dispatcher, now_ms| {
+                dispatcher.save_timers(std::mem::take(&mut self.timer_changes), now_ms);
                 self.ledger.report(|alert| {
                     dispatcher.report(alert, now_ms).map_err(|why| why.to_string())
                 });

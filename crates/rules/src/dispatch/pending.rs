@@ -1,0 +1,153 @@
+//! Keeps the timers of pending alerts among the records, for the rules of a successor. Routing does not use them.
+//!
+//! Each timer is a record, written when it begins, changes or ends. One more record, the *mark*, says when and in which
+//! epoch they were last current. A broker of 0.1.2 neither reads nor writes these records, so the timers are dropped if
+//! an epoch has passed without a mark. The rules then fall back on `ALERTS_FOR_STATE`, as they do for the timers that
+//! had no room.
+
+use super::dispatcher::AlertDispatcher;
+use super::record::{RecordTable, hash_key};
+use crate::labels::{LabelFingerprint, LabelSet};
+use crate::pending_timer::{PendingTimer, SavedTimers, TimerChange};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Debug, Default)]
+pub(super) struct PendingTable {
+    pub(super) timers: BTreeMap<u64, PendingTimer>,
+    /// `None` until the first timer is set, so that an idle broker writes nothing.
+    pub(super) mark: Option<PendingMark>,
+    /// The keys of the timers that had no room.
+    unsaved: BTreeSet<u64>,
+    bytes: usize,
+    epoch: u64,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct PendingMark {
+    epoch: u64,
+    saved_ms: i64,
+    is_complete: bool,
+}
+
+impl AlertDispatcher {
+    /// Names the epoch that this dispatcher was restored in. A standalone broker always has the same.
+    #[doc(hidden)]
+    pub fn begin_epoch(&mut self, epoch: u64) {
+        self.pending.epoch = epoch;
+        match &mut self.pending.mark {
+            Some(mark) if mark.epoch == epoch => return,
+            Some(mark) if epoch <= mark.epoch.saturating_add(1) => mark.epoch = epoch,
+            Some(_) => {
+                self.pending.mark = None;
+                self.end_all_timers();
+            }
+            None => return,
+        }
+        self.changes.mark(RecordTable::PendingMark, MARK_KEY);
+    }
+
+    /// Returns the timers as the rules have left them, if that is known.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn saved_timers(&self) -> Option<SavedTimers> {
+        let PendingMark { saved_ms, is_complete, .. } = self.pending.mark?;
+        let timers = self.pending.timers.values().cloned().collect();
+        Some(SavedTimers { timers, saved_ms, is_complete })
+    }
+
+    /// Applies changes of timers. Call it every few seconds also without any, to show that the rules run.
+    #[doc(hidden)]
+    pub fn save_timers(&mut self, changes: Vec<TimerChange>, now_ms: i64) {
+        let mut is_changed = false;
+        for change in changes {
+            is_changed |= match change {
+                TimerChange::Set(timer) => self.set_timer(timer),
+                TimerChange::End { rule_id, alert } => self.end_timer(timer_key(&rule_id, alert)),
+                TimerChange::EndAll => self.end_all_timers(),
+            };
+        }
+
+        let PendingTable { timers, mark, unsaved, epoch, .. } = &mut self.pending;
+        let is_complete = unsaved.is_empty();
+        let is_outdated = |mark: PendingMark| {
+            mark.is_complete != is_complete
+                || !timers.is_empty() && mark.saved_ms.abs_diff(now_ms) >= MARK_EVERY_MS
+        };
+        if is_changed || mark.is_some_and(is_outdated) {
+            *mark = Some(PendingMark { epoch: *epoch, saved_ms: now_ms, is_complete });
+            self.changes.mark(RecordTable::PendingMark, MARK_KEY);
+        }
+    }
+
+    /// Returns how many timers have no room among the records.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unsaved_timer_count(&self) -> usize {
+        self.pending.unsaved.len()
+    }
+
+    /// Returns whether anything has to be written, as do the two functions below.
+    fn set_timer(&mut self, timer: PendingTimer) -> bool {
+        let key = timer_key(&timer.rule_id, timer.labels.fingerprint());
+        let had_record = self.end_timer(key);
+        if self.pending.bytes + size_of_timer(&timer) > BYTES_MAX {
+            self.pending.unsaved.insert(key);
+            return had_record;
+        }
+
+        self.pending.insert(key, timer);
+        self.changes.mark(RecordTable::PendingTimers, key);
+        true
+    }
+
+    fn end_timer(&mut self, key: u64) -> bool {
+        self.pending.unsaved.remove(&key);
+        let Some(timer) = self.pending.timers.remove(&key) else { return false };
+        self.pending.bytes -= size_of_timer(&timer);
+        self.changes.mark(RecordTable::PendingTimers, key);
+        true
+    }
+
+    fn end_all_timers(&mut self) -> bool {
+        self.pending.unsaved.clear();
+        self.pending.bytes = 0;
+        let ended = std::mem::take(&mut self.pending.timers);
+        for key in ended.keys() {
+            self.changes.mark(RecordTable::PendingTimers, *key);
+        }
+        !ended.is_empty()
+    }
+}
+
+impl PendingTable {
+    /// Adds a timer whose key is not in use.
+    pub(super) fn insert(&mut self, key: u64, timer: PendingTimer) {
+        self.bytes += size_of_timer(&timer);
+        self.timers.insert(key, timer);
+    }
+}
+
+/// Several rules may have an alert with the same labels.
+fn timer_key(rule_id: &str, alert: LabelFingerprint) -> u64 {
+    hash_key([rule_id, &format!("{:x}", alert.0)])
+}
+
+/// Returns about the size of a timer's record.
+fn size_of_timer(timer: &PendingTimer) -> usize {
+    let size_of_labels = |labels: &LabelSet| -> usize {
+        labels.0.iter().map(|(name, value)| name.len() + value.len() + LABEL_SYNTAX_BYTES).sum()
+    };
+    let reason_bytes = timer.unknown_reason.as_ref().map_or(0, String::len);
+    FIXED_BYTES + size_of_labels(&timer.labels) + size_of_labels(&timer.series) + reason_bytes
+}
+
+const MARK_KEY: u64 = 0;
+/// After a long outage, at most this much of the time that an alert was pending is forgotten.
+const MARK_EVERY_MS: u64 = 30_000;
+/// About 20,000 timers, and a tenth of the room of all alert records.
+const BYTES_MAX: usize = 8 << 20;
+/// The key, the rule's id, the times, and the names of the fields.
+const FIXED_BYTES: usize = 200;
+/// Four quotes, a colon and a comma.
+const LABEL_SYNTAX_BYTES: usize = 6;

@@ -1,0 +1,89 @@
+//! Turns pending alerts into the timers that are replicated, and back.
+
+use super::active_alert::{ActiveAlert, DoubtCause};
+use super::evidence::is_held_for_lost_host;
+use super::group::RuleGroupState;
+use super::rule::RuleState;
+use crate::labels::LabelFingerprint;
+use crate::pending_timer::{PendingTimer, TimerChange};
+use strobe_promql::SeriesLabels;
+
+impl RuleGroupState {
+    /// Returns the changes that set the timers of all pending alerts.
+    #[doc(hidden)]
+    pub fn timers(&self) -> impl Iterator<Item = TimerChange> {
+        self.rules.iter().flat_map(|rule| {
+            rule.alerts().filter(|alert| alert.is_pending()).map(|alert| rule.set_timer(alert))
+        })
+    }
+
+    /// Returns what has happened to the timers since `before`, which is an earlier state of this group.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn timer_changes_since(&self, before: &Self) -> Vec<TimerChange> {
+        let mut changes = Vec::new();
+        for (rule, earlier) in self.rules.iter().zip(&before.rules) {
+            for (key, alert) in earlier.alerts.iter() {
+                if alert.is_pending() && rule.pending_alert(*key).is_none() {
+                    let rule_id = rule.definition.id.clone();
+                    changes.push(TimerChange::End { rule_id, alert: *key });
+                }
+            }
+
+            for (key, alert) in rule.alerts.iter().filter(|(_, alert)| alert.is_pending()) {
+                if !earlier.pending_alert(*key).is_some_and(|old| alert.has_timer_of(old)) {
+                    changes.push(rule.set_timer(alert));
+                }
+            }
+        }
+        changes
+    }
+}
+
+impl RuleState {
+    fn pending_alert(&self, key: LabelFingerprint) -> Option<&ActiveAlert> {
+        self.alerts.get(&key).filter(|alert| alert.is_pending())
+    }
+
+    fn set_timer(&self, alert: &ActiveAlert) -> TimerChange {
+        TimerChange::Set(PendingTimer {
+            rule_id: self.definition.id.clone(),
+            labels: alert.labels.clone(),
+            series: alert.series.iter().collect(),
+            active_ms: alert.active_ms,
+            breaks: alert.breaks,
+            unknown_reason: alert.unknown_reason().map(str::to_owned),
+        })
+    }
+}
+
+impl ActiveAlert {
+    /// Makes the alert of a timer that was current at `saved_ms`.
+    pub(super) fn of_timer(timer: PendingTimer, saved_ms: i64, now_ms: i64) -> Self {
+        let mut alert = Self {
+            labels: timer.labels,
+            series: SeriesLabels::from_pairs(timer.series.0),
+            active_ms: timer.active_ms,
+            held_ms: saved_ms,
+            breaks: timer.breaks,
+            ..Self::default()
+        };
+        if let Some(reason) = timer.unknown_reason {
+            alert.mark_unknown(DoubtCause::Outage, reason, now_ms);
+        }
+        alert
+    }
+
+    fn is_pending(&self) -> bool {
+        self.fired_ms.is_none()
+    }
+
+    fn has_timer_of(&self, other: &Self) -> bool {
+        // The text of a reason can change in every round, and only that about a lost host affects the timer.
+        self.active_ms == other.active_ms
+            && self.breaks == other.breaks
+            && self.series == other.series
+            && self.doubt.is_some() == other.doubt.is_some()
+            && is_held_for_lost_host(self) == is_held_for_lost_host(other)
+    }
+}
