@@ -4,8 +4,7 @@
 //! check may since have been removed, or have got other labels or another reason. This module does no I/O.
 
 use super::check_labels::CheckKey;
-use super::checks::JOB;
-use super::known_checks::KnownChecks;
+use super::own_checks::{ORIGIN, ORIGIN_LABEL, OwnChecks};
 use super::probes::{DOWN, STRIKES};
 use super::standing_series::{INFO, last_value};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -24,11 +23,14 @@ pub(super) struct InheritedSeries {
     /// Hashes of the series that this broker has stored and not ended, and of their groups. There can be 200,000.
     written: HashSet<u64>,
     hasher: RandomState,
+    /// The checks whose origin has been this installation. Their other series may come within reach after it has ended.
+    own_keys: BTreeSet<CheckKey>,
 }
 
 /// The series of one check that are written together, so that a new batch replaces all of the one before.
 #[derive(Hash)]
 enum SeriesGroup {
+    Origin,
     Info,
     /// It stands until the new leader has counted its own strikes.
     Verdict,
@@ -36,28 +38,16 @@ enum SeriesGroup {
 }
 
 impl InheritedSeries {
-    /// Takes the present value of every series of checks, and the answer to [`times_query`].
-    pub(super) fn set_found(
-        &mut self,
-        mut all: SeriesValues,
-        times: &SeriesValues,
-        known: &KnownChecks,
-    ) {
-        // Another installation may forward its checks here. They have other names, have gone on after the removal of
-        // their name here, or have labels that it adds to all.
-        let newest_ms = newest_results_ms(times);
-        all.retain(|labels, _| {
-            let key = owned_key_of(labels);
-            known.may_be_own(&key[0], newest_ms.get(&key).copied())
-        });
-        drop_forwarded(&mut all);
+    /// Takes the present value of every series of checks.
+    pub(super) fn set_found(&mut self, mut all: SeriesValues, own: &OwnChecks) {
+        self.keep_own(&mut all, own);
 
         let passing: BTreeSet<_> = all
             .iter()
             .filter(|(labels, value)| labels.value(NAME) == Some(STRIKES) && **value == 0.0)
             .map(|(labels, _)| key_of(labels))
             .collect();
-        let ends = all.iter().filter(|(labels, _)| !self.continues(labels, known));
+        let ends = all.iter().filter(|(labels, _)| !self.continues(labels, own));
         let ends = ends.filter_map(|(labels, value)| {
             let last = last_value(labels);
             let is_verdict = labels.value(NAME) == Some(DOWN);
@@ -72,8 +62,15 @@ impl InheritedSeries {
         self.found = ends.collect();
     }
 
+    pub(super) fn has_checks(&self) -> bool {
+        !self.own_keys.is_empty()
+    }
+
     pub(super) fn note_written(&mut self, batch: &[RemoteSeries]) {
         for RemoteSeries { labels, samples } in batch {
+            if labels.value(NAME) == Some(ORIGIN) {
+                self.own_keys.insert(owned_key_of(labels));
+            }
             self.written.insert(self.group_hash(labels));
 
             // A former leader may still write a series that has ended here. A verdict of 0 is usually no end.
@@ -90,12 +87,12 @@ impl InheritedSeries {
     }
 
     /// Returns the ends of the series whose check no longer runs, or has been stored without them.
-    pub(super) fn take_ends(&mut self, known: &KnownChecks, wall_ms: i64) -> Vec<RemoteSeries> {
+    pub(super) fn take_ends(&mut self, own: &OwnChecks, wall_ms: i64) -> Vec<RemoteSeries> {
         let mut found = std::mem::take(&mut self.found);
-        found.retain(|labels, _| !self.continues(labels, known));
+        found.retain(|labels, _| !self.continues(labels, own));
         let ended = found.extract_if(.., |labels, _| {
             self.written.contains(&self.group_hash(labels))
-                || !known.is_running(&owned_key_of(labels))
+                || !own.is_running(&owned_key_of(labels))
         });
         let ends = ended
             .map(|(labels, last)| RemoteSeries { labels, samples: vec![(wall_ms, last)] })
@@ -104,13 +101,37 @@ impl InheritedSeries {
         ends
     }
 
-    fn continues(&self, labels: &Labels, known: &KnownChecks) -> bool {
+    /// Drops the series that another installation may have forwarded.
+    fn keep_own(&mut self, all: &mut SeriesValues, own: &OwnChecks) {
+        // Without an external label, the series of a sender's check are the same as those of a local one.
+        let mut shared_keys = BTreeSet::new();
+        let is_own_origin = |labels: &Labels| *labels == own.origin_series(&owned_key_of(labels));
+        for origin in all.keys().filter(|labels| labels.value(NAME) == Some(ORIGIN)) {
+            if is_own_origin(origin) {
+                self.own_keys.insert(owned_key_of(origin));
+            } else if added_labels(origin).0.is_empty() {
+                shared_keys.insert(owned_key_of(origin));
+            }
+        }
+
+        drop_labelled_by_senders(all);
+        all.retain(|labels, _| {
+            if labels.value(NAME) == Some(ORIGIN) {
+                return is_own_origin(labels);
+            }
+            let key = owned_key_of(labels);
+            (own.is_running(&key) || self.own_keys.contains(&key)) && !shared_keys.contains(&key)
+        });
+    }
+
+    fn continues(&self, labels: &Labels, own: &OwnChecks) -> bool {
         self.written.contains(&self.hasher.hash_one(labels))
-            && known.is_running(&owned_key_of(labels))
+            && own.is_running(&owned_key_of(labels))
     }
 
     fn group_hash(&self, labels: &Labels) -> u64 {
         let group = match labels.value(NAME) {
+            Some(ORIGIN) => SeriesGroup::Origin,
             Some(INFO) => SeriesGroup::Info,
             Some(DOWN) => SeriesGroup::Verdict,
             _ => SeriesGroup::Result,
@@ -119,33 +140,18 @@ impl InheritedSeries {
     }
 }
 
-/// Asks for the time of the newest result of each check and machine.
-pub(super) fn times_query() -> String {
-    format!(
-        r#"timestamp({STRIKES}{{job="{JOB}"}}) or timestamp(strobe_target_info{{job="{JOB}"}})"#
-    )
-}
-
-fn newest_results_ms(times: &SeriesValues) -> BTreeMap<CheckKey, i64> {
-    let mut newest_ms = BTreeMap::new();
-    for (labels, seconds) in times {
-        // A result with external labels says nothing about a local check. A machine always has further labels.
-        if labels.value("check").is_none() || added_labels(labels).0.is_empty() {
-            #[expect(clippy::cast_possible_truncation, reason = "a sample's time was an i64")]
-            let at_ms = (seconds * 1000.0) as i64;
-            let newest = newest_ms.entry(owned_key_of(labels)).or_insert(at_ms);
-            *newest = at_ms.max(*newest);
-        }
-    }
-    newest_ms
-}
-
-/// Drops the series that have the external labels of another installation, which its `strobe_check_strikes` show.
-fn drop_forwarded(all: &mut SeriesValues) {
+/// Drops the series that have the external labels of another installation.
+fn drop_labelled_by_senders(all: &mut SeriesValues) {
+    // A sender of 0.1.2 writes no origin, but `strobe_check_strikes` has no labels of a check or host either.
     let mut senders_by_check: BTreeMap<CheckKey, BTreeSet<Labels>> = BTreeMap::new();
-    for strikes in all.keys().filter(|labels| labels.value(NAME) == Some(STRIKES)) {
-        let senders = senders_by_check.entry(owned_key_of(strikes)).or_default();
-        senders.insert(added_labels(strikes));
+    for labels in all.keys() {
+        let is_telling = match labels.value(NAME) {
+            Some(ORIGIN) => !added_labels(labels).0.is_empty(),
+            name => name == Some(STRIKES),
+        };
+        if is_telling {
+            senders_by_check.entry(owned_key_of(labels)).or_default().insert(added_labels(labels));
+        }
     }
     let all_senders: BTreeSet<Labels> = senders_by_check.values().flatten().cloned().collect();
 
@@ -169,9 +175,12 @@ fn owned_key_of(labels: &Labels) -> CheckKey {
     key_of(labels).map(str::to_owned)
 }
 
-/// Returns the labels beyond those that a broker gives `strobe_check_strikes`.
+/// Returns the labels beyond those that a broker gives `strobe_check_strikes` or `strobe_check_origin`.
 fn added_labels(labels: &Labels) -> Labels {
-    let is_own = |name: &str| [NAME, "check", "instance", "job"].contains(&name);
+    let is_origin = labels.value(NAME) == Some(ORIGIN);
+    let is_own = |name: &str| {
+        [NAME, "check", "instance", "job"].contains(&name) || is_origin && name == ORIGIN_LABEL
+    };
     Labels(labels.0.iter().filter(|(name, _)| !is_own(name)).cloned().collect())
 }
 
@@ -184,7 +193,8 @@ mod tests {
     use strobe_cluster::kinds::targets::TargetRecord;
 
     const CHECK: &str = "tcp:22";
-    const NO_TIMES: &SeriesValues = &SeriesValues::new();
+    const HERE: &str = "01010101";
+    const ALL_ENDS: &str = "down=0 info=0 origin=NaN reason=NaN strikes=NaN";
 
     fn series(metric: &str, more: &[(&str, &str)]) -> Labels {
         labels(metric, &[&[("instance", "db"), ("check", CHECK)], more].concat())
@@ -195,14 +205,19 @@ mod tests {
         TargetRecord { name: "db".into(), checks, ..TargetRecord::default() }
     }
 
-    fn known(states: &[&[TargetRecord]]) -> KnownChecks {
-        let mut known = KnownChecks::default();
-        states.iter().for_each(|targets| known.set_records(targets, &[], 0));
-        known
+    fn own(targets: &[TargetRecord]) -> OwnChecks {
+        let mut own = OwnChecks::default();
+        own.set_targets(targets, &[], [1; 32]);
+        own
+    }
+
+    fn origin(id: &str) -> Labels {
+        series(ORIGIN, &[(ORIGIN_LABEL, id)])
     }
 
     fn failing() -> SeriesValues {
         SeriesValues::from([
+            (origin(HERE), 1.0),
             (series(DOWN, &[]), 1.0),
             (series(INFO, &[("team", "shop")]), 1.0),
             (series(REASON, &[("reason", "refused")]), 1.0),
@@ -216,8 +231,8 @@ mod tests {
         all.iter().map(one).collect()
     }
 
-    fn ends(inherited: &mut InheritedSeries, known: &KnownChecks) -> String {
-        let ends = inherited.take_ends(known, 2).into_iter().map(|end| {
+    fn ends(inherited: &mut InheritedSeries, own: &OwnChecks) -> String {
+        let ends = inherited.take_ends(own, 2).into_iter().map(|end| {
             let name = end.labels.value(NAME).unwrap().trim_start_matches("strobe_check_");
             format!("{name}={}", end.samples[0].1)
         });
@@ -231,18 +246,18 @@ mod tests {
         let retired = TargetRecord { retired_ms: 1, ..machine(&[CHECK]) };
         for after in [vec![], vec![machine(&[])], vec![machine(&[&paused])], vec![retired]] {
             let mut inherited = InheritedSeries::default();
-            inherited.set_found(failing(), NO_TIMES, &known(&[&running]));
-            assert_eq!(ends(&mut inherited, &known(&[&running])), "");
+            inherited.set_found(failing(), &own(&running));
+            assert_eq!(ends(&mut inherited, &own(&running)), "");
 
-            let known = known(&[&running, &after]);
-            assert_eq!(ends(&mut inherited, &known), "down=0 info=0 reason=NaN strikes=NaN");
-            assert_eq!(ends(&mut inherited, &known), "");
+            let own = own(&after);
+            assert_eq!(ends(&mut inherited, &own), ALL_ENDS);
+            assert_eq!(ends(&mut inherited, &own), "");
         }
     }
 
     #[test]
     fn a_new_batch_replaces_its_group_whether_it_comes_before_or_after_the_search() {
-        let known = known(&[&[machine(&[CHECK])]]);
+        let own = own(&[machine(&[CHECK])]);
         for (written, wanted) in [
             (vec![series(STRIKES, &[]), series(REASON, &[("reason", "refused")])], ""),
             (vec![series(STRIKES, &[]), series(REASON, &[("reason", "timeout")])], "reason=NaN"),
@@ -254,12 +269,12 @@ mod tests {
                 let mut inherited = InheritedSeries::default();
                 for is_search in [is_search_first, !is_search_first] {
                     if is_search {
-                        inherited.set_found(failing(), NO_TIMES, &known);
+                        inherited.set_found(failing(), &own);
                     } else {
                         inherited.note_written(&batch(&written));
                     }
                 }
-                assert_eq!(ends(&mut inherited, &known), wanted, "{written:?}");
+                assert_eq!(ends(&mut inherited, &own), wanted, "{written:?}");
             }
         }
     }
@@ -268,11 +283,8 @@ mod tests {
     fn a_series_that_a_former_leader_writes_after_its_end_is_ended_again() {
         let running = [machine(&[CHECK])];
         let old = [series(INFO, &[("team", "shop")]), series(REASON, &[("reason", "refused")])];
-        for (after, wanted) in [
-            (&running, "info=0 reason=NaN"),
-            (&[machine(&[])], "down=0 info=0 reason=NaN strikes=NaN"),
-        ] {
-            let known = known(&[&running, after]);
+        for (after, wanted) in [(&running, "info=0 reason=NaN"), (&[machine(&[])], ALL_ENDS)] {
+            let own = own(after);
             let mut inherited = InheritedSeries::default();
             inherited.note_written(&batch(&Vec::from_iter(failing().into_keys())));
             inherited.note_written(&old.clone().map(|labels| {
@@ -280,22 +292,23 @@ mod tests {
                 RemoteSeries { labels, samples }
             }));
 
-            inherited.set_found(failing(), NO_TIMES, &known);
-            assert_eq!(ends(&mut inherited, &known), wanted);
+            inherited.set_found(failing(), &own);
+            assert_eq!(ends(&mut inherited, &own), wanted);
         }
     }
 
     #[test]
     fn a_last_zero_stays_unless_it_is_the_verdict_of_a_passing_check() {
-        let known = known(&[&[machine(&[])]]);
+        let own = own(&[machine(&[])]);
         for (strikes, wanted) in
             [(None, ""), (Some(1.0), "strikes=NaN"), (Some(0.0), "down=NaN strikes=NaN")]
         {
             let mut found = vec![(series(DOWN, &[]), 0.0), (series(INFO, &[]), 0.0)];
             found.extend(strikes.map(|value| (series(STRIKES, &[]), value)));
             let mut inherited = InheritedSeries::default();
-            inherited.set_found(found.into_iter().collect(), NO_TIMES, &known);
-            assert_eq!(ends(&mut inherited, &known), wanted);
+            inherited.note_written(&batch(&[origin(HERE)]));
+            inherited.set_found(found.into_iter().collect(), &own);
+            assert_eq!(ends(&mut inherited, &own), wanted);
         }
     }
 
@@ -303,18 +316,18 @@ mod tests {
     fn the_checks_of_another_installation_are_left_alone() {
         let mut found = vec![(labels(DOWN, &[("instance", "theirs"), ("check", CHECK)]), 1.0)];
         found.extend([DOWN, INFO, STRIKES].map(|name| (series(name, &[("site", "east")]), 1.0)));
-        found.push((series(STRIKES, &[]), 1.0));
+        found.extend([(series(STRIKES, &[]), 1.0), (origin(HERE), 1.0)]);
 
-        let known = known(&[&[machine(&[])]]);
+        let own = own(&[machine(&[])]);
         let mut inherited = InheritedSeries::default();
-        inherited.set_found(found.into_iter().collect(), NO_TIMES, &known);
-        let ended = inherited.take_ends(&known, 2).into_iter().map(|end| end.labels);
-        assert_eq!(Vec::from_iter(ended), [series(STRIKES, &[])]);
+        inherited.set_found(found.into_iter().collect(), &own);
+        let ended = inherited.take_ends(&own, 2).into_iter().map(|end| end.labels);
+        assert_eq!(Vec::from_iter(ended), [origin(HERE), series(STRIKES, &[])]);
     }
 
     #[test]
     fn a_local_check_ends_although_a_sender_adds_the_same_label_to_its_own() {
-        let known = known(&[&[machine(&[])]]);
+        let own = own(&[machine(&[])]);
         for theirs in
             [[("instance", "db"), ("check", "icmp")], [("instance", "x"), ("check", CHECK)]]
         {
@@ -323,22 +336,54 @@ mod tests {
                 found.insert(labels(name, &[&theirs[..], &[("team", "shop")]].concat()), 1.0);
             }
             let mut inherited = InheritedSeries::default();
-            inherited.set_found(found, NO_TIMES, &known);
-            assert_eq!(ends(&mut inherited, &known), "down=0 info=0 reason=NaN strikes=NaN");
+            inherited.set_found(found, &own);
+            assert_eq!(ends(&mut inherited, &own), ALL_ENDS);
+        }
+    }
+
+    /// The name `db` is in use here, but not this check.
+    #[test]
+    fn a_check_ends_only_if_this_installation_alone_is_its_origin() {
+        let labelled = series(ORIGIN, &[(ORIGIN_LABEL, "theirs"), ("site", "east")]);
+        for (origins, wanted) in [
+            (vec![], ""),
+            (vec![origin("theirs")], ""),
+            (vec![origin(HERE)], ALL_ENDS),
+            (vec![origin(HERE), origin("theirs")], "origin=NaN"),
+            (vec![origin(HERE), labelled], ALL_ENDS),
+        ] {
+            let mut found = failing();
+            found.remove(&origin(HERE));
+            found.extend(origins.iter().map(|origin| (origin.clone(), 1.0)));
+
+            let own = own(&[machine(&["icmp"])]);
+            let mut inherited = InheritedSeries::default();
+            inherited.set_found(found, &own);
+            assert_eq!(ends(&mut inherited, &own), wanted, "{origins:?}");
         }
     }
 
     #[test]
-    fn a_removed_check_is_left_alone_once_another_installation_has_continued_it() {
-        let known = known(&[&[TargetRecord::placeholder("db", 100_000)]]);
-        let all = "down=0 info=0 reason=NaN strikes=NaN";
-        for (more, at_s, wanted) in
-            [(&[][..], 99.0, all), (&[], 160.0, ""), (&[("site", "east")], 160.0, all)]
-        {
-            let times = SeriesValues::from([(series(STRIKES, more), at_s)]);
-            let mut inherited = InheritedSeries::default();
-            inherited.set_found(failing(), &times, &known);
-            assert_eq!(ends(&mut inherited, &known), wanted);
-        }
+    fn series_that_come_within_reach_after_their_origin_has_ended_end_too() {
+        let own = own(&[]);
+        let mut inherited = InheritedSeries::default();
+        inherited.set_found(SeriesValues::from([(origin(HERE), 1.0)]), &own);
+        assert_eq!(ends(&mut inherited, &own), "origin=NaN");
+
+        inherited.set_found(SeriesValues::from([(series(DOWN, &[]), 1.0)]), &own);
+        assert_eq!(ends(&mut inherited, &own), "down=0");
+    }
+
+    #[test]
+    fn a_machine_that_a_sender_has_too_keeps_the_series_with_its_external_label() {
+        let theirs = [("instance", "db"), ("site", "east")];
+        let origin = labels(ORIGIN, &[&theirs[..], &[(ORIGIN_LABEL, "theirs")]].concat());
+        let info = labels("strobe_target_info", &theirs);
+
+        let own = own(&[machine(&[])]);
+        let mut inherited = InheritedSeries::default();
+        inherited.note_written(&batch(&[labels("strobe_target_info", &theirs[..1])]));
+        inherited.set_found(SeriesValues::from([(origin, 1.0), (info, 1.0)]), &own);
+        assert_eq!(ends(&mut inherited, &own), "");
     }
 }

@@ -264,17 +264,11 @@ impl MachineService {
         let _editing = lock(&self.editing);
 
         for _ in 0..EDIT_ATTEMPTS_MAX {
-            let key = name.to_owned();
-            let stored = self.plane.read(move |state| targets::record(state, &key))?;
-            let before = stored.clone().filter(|record| record.placeholder_ms().is_none());
+            let before = self.target(name)?;
             let after = change(before.clone())?;
             let ended_jobs = self.prepare_jobs(before.as_ref(), after.as_ref())?;
             let command = match after {
-                after if may_be_conditional => {
-                    // Whoever runs the checks next has to know a removed name, to end its series.
-                    let after = after.unwrap_or_else(|| TargetRecord::placeholder(name, wall_ms()));
-                    TargetChange::replace(stored.as_ref(), Some(after))
-                }
+                after if may_be_conditional => TargetChange::replace(before.as_ref(), after),
                 Some(after) => TargetChange::put(after),
                 None => TargetChange::remove(name),
             };

@@ -19,7 +19,8 @@ const COMPARED_VALUES = /^strobe_check_(down|info|strikes)$/;
 async function seriesOf(broker) {
   const all = await result(broker, '{job="strobe-check"}');
   return all.map(({ metric, value }) => {
-    const labels = Object.entries(metric).sort().join(" ");
+    const { origin: _, ...common } = metric;
+    const labels = Object.entries(common).sort().join(" ");
     return COMPARED_VALUES.test(metric.__name__) ? `${labels} = ${value[1]}` : labels;
   });
 }
@@ -178,7 +179,7 @@ describe("a check's old series end", { concurrency: true }, () => {
     await broker.command("checks", "remove", "backup");
     for (const host of ["whole", "machine"]) await broker.command("hosts", "remove", host);
 
-    // The first restart must not make the broker forget the names.
+    // The first restart must not make the broker forget that these checks were its own.
     for (let restart = 0; restart < 2; restart++) {
       await broker.kill();
       rmSync(store, { recursive: true });
@@ -192,34 +193,49 @@ describe("a check's old series end", { concurrency: true }, () => {
   });
 });
 
-test("a restart leaves a check alone that has moved to a forwarding Strobe", async () => {
-  const url = (await startSite()).url("/status/500");
-  const broker = await startBroker(CHECK_TIMING);
-  await addCheck(broker, "moved", url);
-  await untilListed(broker, "moved", isDown);
-  await broker.command("checks", "remove", url, "--host=moved");
-  const removedS = Date.now() / 1000;
-  await untilAllEnded(broker);
-  await until("a result can no longer be a former leader's", () => Date.now() / 1000 > removedS + 15);
+describe("a restart leaves a forwarded check alone", { concurrency: true }, () => {
+  const courses = {
+    "that has just moved to the sender": async (broker, url, addAtSender) => {
+      await addCheck(broker, "shop", url);
+      await untilListed(broker, "shop", isDown);
+      await addAtSender();
+      await broker.command("checks", "remove", url, "--host=shop");
+    },
+    "whose name has another check here": async (broker, url, addAtSender) => {
+      await addCheck(broker, "shop", url.replace(/500$/, "200"));
+      await addAtSender();
+    },
+  };
 
-  const sender = await startBroker(CHECK_TIMING, {
-    scraping: { remote_write: [{ url: `${broker.url}/api/v1/write` }] },
-  });
-  await addCheck(sender, "moved", url);
-  const untilForwardedAfter = (seconds) =>
-    until(
-      "a result is forwarded",
-      async () => (await result(broker, `timestamp(strobe_check_up) > ${seconds}`)).length,
-    );
-  await untilForwardedAfter(Date.now() / 1000 + 2);
+  for (const [name, arrange] of Object.entries(courses)) {
+    test(name, async () => {
+      const url = (await startSite()).url("/status/500");
+      const broker = await startBroker(CHECK_TIMING);
+      const sender = await startBroker(CHECK_TIMING, {
+        scraping: { remote_write: [{ url: `${broker.url}/api/v1/write` }] },
+      });
+      await arrange(broker, url, async () => {
+        await addCheck(sender, "shop", url);
+        await untilListed(sender, "shop", isDown);
+      });
 
-  await broker.kill();
-  const restartS = Date.now() / 1000;
-  await broker.restart();
-  await untilForwardedAfter(Date.now() / 1000 + 3);
-  const range = `${Math.ceil(Date.now() / 1000 - restartS)}s`;
-  assert.deepEqual(await result(broker, `min_over_time(strobe_check_down[${range}]) == 0`), []);
-  assert.equal((await result(broker, "strobe_check_info == 1")).length, 1);
+      const check = `{check="${url}"}`;
+      const untilForwardedAfter = (seconds) =>
+        until(
+          "a result is forwarded",
+          async () => (await result(broker, `timestamp(strobe_check_up${check}) > ${seconds}`)).length,
+        );
+      await untilForwardedAfter(Date.now() / 1000 + 2);
+
+      await broker.kill();
+      const restartS = Date.now() / 1000;
+      await broker.restart();
+      await untilForwardedAfter(Date.now() / 1000 + 3);
+      const range = `${Math.ceil(Date.now() / 1000 - restartS)}s`;
+      assert.deepEqual(await result(broker, `min_over_time(strobe_check_down${check}[${range}]) == 0`), []);
+      assert.deepEqual(await result(broker, `min_over_time(strobe_check_info${check}[${range}]) == 0`), []);
+    });
+  }
 });
 
 test("a removed name is gone at once, and can be used again", async () => {

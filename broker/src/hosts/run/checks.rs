@@ -22,8 +22,8 @@ use crate::hosts::check_service::{CheckMessage, CheckService};
 use crate::hosts::checks::{CheckAction, CheckJob, HostChecks};
 use crate::hosts::host_service::HostService;
 use crate::hosts::jobs::{DashboardWatch, JobService, JobWatch};
-use crate::hosts::known_checks::KnownChecks;
 use crate::hosts::machine_service::parse_checks;
+use crate::hosts::own_checks::OwnChecks;
 use crate::hosts::standing_series::StandingSeries;
 use crate::metrics::query_service::QueryService;
 use crate::metrics::write_service::WriteService;
@@ -58,10 +58,10 @@ struct CheckLoop {
     job_service: Arc<JobService>,
     for_all: Vec<AnyCheck>,
     labels: CheckLabelTable,
-    known_checks: KnownChecks,
-    /// Identifies the state of the agreed targets that `labels` and `known_checks` have.
+    /// Identifies the state of the agreed targets that `labels` has.
     labels_mark: Option<u128>,
     info_series: StandingSeries,
+    own_checks: OwnChecks,
     /// Set while queries may return series that the schedules do not know.
     takeover: Option<CheckTakeover>,
     /// Whether `takeover` is to have a turn.
@@ -107,9 +107,9 @@ pub(crate) fn start(
         job_service: Arc::clone(&services.jobs),
         for_all: checks_for_all(&parts.config.settings).unwrap_or_default(),
         labels: CheckLabelTable::default(),
-        known_checks: KnownChecks::default(),
         labels_mark: None,
         info_series: StandingSeries::default(),
+        own_checks: OwnChecks::default(),
         takeover: None,
         is_takeover_due: false,
         lease_ends_at: now,
@@ -222,13 +222,13 @@ impl CheckLoop {
         self.dashboard_watch.turn(&self.job_service, is_leader, wall_ms());
         if self.targets_mark.is_some() {
             self.agent_addresses.turn(monotonic());
-            let mut samples = self.job_watch.turn(&self.job_service, wall_ms());
+            let mut samples = self.own_checks.take_samples(wall_ms());
+            samples.extend(self.job_watch.turn(&self.job_service, wall_ms()));
             samples.extend(self.info_series.take_samples(wall_ms()));
             if !samples.is_empty() {
                 self.store(samples);
             }
             self.is_takeover_due = true;
-            self.drop_placeholders();
         }
 
         let is_busy = self.has_targets || self.checks.config().finds();
@@ -243,11 +243,10 @@ impl CheckLoop {
     fn follow_hosts(&mut self, mark: Option<u128>) {
         // After a failure the old mark stays, so this is tried again.
         if self.labels_mark != mark
-            && let Ok(targets) = self.plane.read(targets::records)
+            && let Ok(targets) = self.plane.read(targets::targets)
         {
             self.labels_mark = mark;
             self.labels.set_targets(&targets, &self.for_all);
-            self.known_checks.set_records(&targets, &self.for_all, wall_ms());
         }
 
         let at_peers = self.hosts.at_peers();
@@ -277,11 +276,12 @@ impl CheckLoop {
             self.labels.hand_over();
             self.job_watch = JobWatch::default();
             self.info_series = StandingSeries::default();
+            self.own_checks = OwnChecks::default();
             self.takeover = None;
             return self.checks.hand_over(self.now_ms());
         }
 
-        match self.plane.read(targets::records) {
+        match self.plane.read(targets::targets) {
             Ok(mut targets) => {
                 if self.targets_mark.is_none() {
                     self.takeover = Some(self.new_takeover());
@@ -291,6 +291,8 @@ impl CheckLoop {
                 // The end of a series would be lost if it had the millisecond of a result that has just come.
                 sleep_until(monotonic() + Duration::from_millis(1));
 
+                let authority = self.plane.authority().fingerprint();
+                self.own_checks.set_targets(&targets, &self.for_all, authority);
                 self.job_watch.set_targets(&targets);
                 targets.iter_mut().for_each(keep_what_runs);
                 self.agent_addresses.set_targets(&targets, !self.for_all.is_empty());
@@ -343,6 +345,7 @@ impl CheckLoop {
             self.takeover = Some(takeover);
             self.job_watch.repeat_soon();
             self.info_series.repeat_soon();
+            self.own_checks.on_lost_write();
         }
     }
 
@@ -375,21 +378,11 @@ impl CheckLoop {
         }
         let Some(takeover) = &mut self.takeover else { return };
 
-        let ends = takeover.turn(&self.known_checks, monotonic());
+        let mut ends = takeover.turn(&self.own_checks, monotonic());
+        self.own_checks.defer_ends(&mut ends);
         self.takeover.take_if(|takeover| takeover.is_over(monotonic()));
         if !ends.is_empty() {
             self.commit(ends);
-        }
-    }
-
-    fn drop_placeholders(&self) {
-        // Until the takeover is over, series of a removed name may still turn up.
-        if self.takeover.is_some() || self.targets_mark.is_none() {
-            return;
-        }
-        for placeholder in self.known_checks.expired_placeholders(wall_ms()) {
-            log::debug!("dropping the placeholder of the removed name {}", placeholder.name);
-            self.plane.propose_without_waiting(TargetChange::replace(Some(placeholder), None));
         }
     }
 

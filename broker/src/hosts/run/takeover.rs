@@ -5,8 +5,8 @@
 use super::series_ends::LOOKBACK;
 use crate::hosts::check_service::{CheckMessage, CheckService};
 use crate::hosts::checks::JOB;
-use crate::hosts::inherited_series::{InheritedSeries, SeriesValues, times_query};
-use crate::hosts::known_checks::KnownChecks;
+use crate::hosts::inherited_series::{InheritedSeries, SeriesValues};
+use crate::hosts::own_checks::{ORIGIN, OwnChecks};
 use crate::metrics::query_service::QueryService;
 use crate::system::clock::wall_ms;
 use crate::system::threads::{join, spawn};
@@ -39,7 +39,6 @@ struct RunningSearch {
 
 struct FoundSeries {
     values: SeriesValues,
-    times: SeriesValues,
     is_whole: bool,
 }
 
@@ -72,17 +71,17 @@ impl CheckTakeover {
     }
 
     /// Returns the samples to store. Call it about once a second, when all results have been stored.
-    pub(super) fn turn(&mut self, known: &KnownChecks, now: Instant) -> Vec<RemoteSeries> {
-        self.finish_search(known, now);
+    pub(super) fn turn(&mut self, own: &OwnChecks, now: Instant) -> Vec<RemoteSeries> {
+        self.finish_search(own, now);
 
         let is_due = self.search_at.is_some_and(|at| at <= now) && !self.is_over(now);
-        if is_due && self.search.is_none() && !known.is_empty() {
-            self.start_search(now);
+        if is_due && self.search.is_none() {
+            self.start_search(!own.is_empty() || self.inherited.has_checks(), now);
         }
-        self.inherited.take_ends(known, wall_ms())
+        self.inherited.take_ends(own, wall_ms())
     }
 
-    fn finish_search(&mut self, known: &KnownChecks, now: Instant) {
+    fn finish_search(&mut self, own: &OwnChecks, now: Instant) {
         let Some(search) = &self.search else { return };
         let is_after_overlap = self.began_at + OVERLAP <= search.began_at;
         self.search_at = Some(now + (now - self.began_at).clamp(WAIT_MIN, WAIT_MAX));
@@ -90,7 +89,7 @@ impl CheckTakeover {
         match search.result.try_recv() {
             Err(TryRecvError::Empty) => return,
             Ok(Ok(found)) => {
-                self.inherited.set_found(found.values, &found.times, known);
+                self.inherited.set_found(found.values, own);
                 self.search_at.take_if(|_| found.is_whole && is_after_overlap);
             }
             Ok(Err(why)) => self.warn(&why),
@@ -99,7 +98,7 @@ impl CheckTakeover {
         self.search = None;
     }
 
-    fn start_search(&mut self, now: Instant) {
+    fn start_search(&mut self, has_checks: bool, now: Instant) {
         let (sender, result) = sync_channel(1);
         let caller = CallerHandle::default();
         let own_caller = caller.clone();
@@ -108,7 +107,7 @@ impl CheckTakeover {
 
         let search = move || {
             // The receiver outlives the thread, so the result cannot be lost.
-            drop(sender.send(find(&queries, &own_caller)));
+            drop(sender.send(find(&queries, &own_caller, has_checks)));
             service.send(CheckMessage::SearchDone);
         };
         match spawn("strobe-takeover", search) {
@@ -138,14 +137,22 @@ impl Drop for RunningSearch {
     }
 }
 
-fn find(queries: &QueryService, caller: &CallerHandle) -> Result<FoundSeries, QueryError> {
+fn find(
+    queries: &QueryService,
+    caller: &CallerHandle,
+    has_checks: bool,
+) -> Result<FoundSeries, QueryError> {
     queries.run(caller, |query| {
         let read = |promql: &str| {
             query.engine.instant(promql, query.now_ms, query.limits, query.deadline).map(values_of)
         };
-        let values = read(&format!(r#"{{job="{JOB}"}}"#))?;
-        let times = read(&times_query())?;
-        Ok(FoundSeries { values, times, is_whole: query.warnings().is_empty() })
+
+        // Most brokers have no checks, and a selector without a metric's name is expensive.
+        let mut values = read(ORIGIN)?;
+        if has_checks || !values.is_empty() {
+            values = read(&format!(r#"{{job="{JOB}"}}"#))?;
+        }
+        Ok(FoundSeries { values, is_whole: query.warnings().is_empty() })
     })
 }
 

@@ -2,9 +2,6 @@
 //!
 //! Discovery never undoes what an operator set. A known machine keeps its tags, its group, its retirement,
 //! and its address if an operator gave it.
-//!
-//! A removed name leaves a *placeholder* until the series of its checks have ended. It is an ordinary record without
-//! checks, so a broker of 0.1.1 or 0.1.2 stores it and shows nothing. [`targets`] and [`target`] leave it out.
 
 use crate::records::{
     AgreedKind, ClusterFeature, EncodedCommand, decode_command, key, load, load_all, save,
@@ -85,26 +82,6 @@ impl TargetRecord {
         self.source == CHECK
     }
 
-    /// Makes the record that a removed name leaves behind. It needs [`SITE_CHECKS`].
-    #[doc(hidden)]
-    #[must_use]
-    pub fn placeholder(name: &str, now_ms: i64) -> Self {
-        // Older brokers would drop a new field, and act on the times that there are. They ignore this record's tags.
-        let tags = vec![format!("{PLACEHOLDER_TAG}{now_ms}")];
-        Self { name: name.to_owned(), source: CHECK.to_owned(), tags, ..Self::default() }
-    }
-
-    /// Returns the time of the removal, if the record is a placeholder.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn placeholder_ms(&self) -> Option<i64> {
-        let at_ms = self.tags.first()?.strip_prefix(PLACEHOLDER_TAG)?.parse().ok()?;
-
-        // An older broker keeps the tag when it gives the name a check, or retires it.
-        let unchanged = Self { first_ms: self.first_ms, ..Self::placeholder(&self.name, at_ms) };
-        (*self == unchanged).then_some(at_ms)
-    }
-
     /// Returns whether the record is small enough to be kept.
     #[doc(hidden)]
     #[must_use]
@@ -161,28 +138,12 @@ impl TargetChange {
 /// Returns all machines, ordered by name.
 #[must_use]
 pub fn targets(state: &AgreedState) -> Vec<TargetRecord> {
-    let mut all = records(state);
-    all.retain(|record| record.placeholder_ms().is_none());
-    all
+    load_all(state, KIND)
 }
 
 /// The machine of this name, if it is known.
 #[must_use]
 pub fn target(state: &AgreedState, name: &str) -> Option<TargetRecord> {
-    record(state, name).filter(|record| record.placeholder_ms().is_none())
-}
-
-/// Like [`targets`], but with the placeholders.
-#[doc(hidden)]
-#[must_use]
-pub fn records(state: &AgreedState) -> Vec<TargetRecord> {
-    load_all(state, KIND)
-}
-
-/// Like [`target`], but also returns a placeholder.
-#[doc(hidden)]
-#[must_use]
-pub fn record(state: &AgreedState, name: &str) -> Option<TargetRecord> {
     load(state, &key(KIND, name.as_bytes()))
 }
 
@@ -254,13 +215,12 @@ pub const SITE_CHECKS: ClusterFeature = ClusterFeature {
         let is_new = |check: &String| {
             ["https:", "http://", "tls:", "icmp"].iter().any(|start| check.starts_with(start))
         };
-        records(state).iter().any(|one| one.is_only_checks() || one.checks.iter().any(is_new))
+        targets(state).iter().any(|one| one.is_only_checks() || one.checks.iter().any(is_new))
     },
 };
 pub(super) const ENTRY: AgreedKind =
     AgreedKind { number: KIND, feature: None, apply, is_kept_from_standalone: true };
 const KIND: u8 = super::numbers::TARGETS;
-const PLACEHOLDER_TAG: &str = "removed_ms=";
 const TARGETS_MAX: usize = 20_000;
 const TARGET_BYTES_MAX: usize = 4096;
 const TAGS_AND_CHECKS_MAX: usize = 32;
@@ -328,38 +288,6 @@ mod tests {
         assert_eq!(run(Some(&first), None), Err(CommandRefusal::Version));
         assert_eq!(run(Some(&second), None), Ok(0));
         assert_eq!(run(Some(&second), Some(first.clone())), Err(CommandRefusal::Version));
-    }
-
-    #[test]
-    fn a_placeholder_is_no_target_until_its_name_is_found_again() {
-        let mut state = AgreedState::default();
-        state.run(&TargetChange::found("a", "10.0.0.1", "scan", 5)).unwrap();
-        state.run(&TargetChange::put(TargetRecord::placeholder("a", 7))).unwrap();
-        assert_eq!(target(&state, "a"), None);
-        assert_eq!(targets(&state), []);
-        assert!(SITE_CHECKS.is_in_use(&state), "0.1.0 would list it as a machine");
-
-        let placeholder = record(&state, "a");
-        state.run(&TargetChange::found("a", "10.0.0.2", "scan", 9)).unwrap();
-        let expiry = TargetChange::replace(placeholder.as_ref(), None);
-        assert_eq!(state.run(&expiry), Err(CommandRefusal::Version));
-        let found = target(&state, "a").unwrap();
-        assert_eq!(found.first_ms, 9);
-        assert!(found.tags.is_empty());
-    }
-
-    #[test]
-    fn a_placeholder_that_an_older_broker_has_changed_is_an_ordinary_record() {
-        let placeholder = TargetRecord::placeholder("a", 7);
-        assert_eq!(TargetRecord { first_ms: 1, ..placeholder.clone() }.placeholder_ms(), Some(7));
-        for changed in [
-            TargetRecord { checks: vec!["icmp".into()], ..placeholder.clone() },
-            TargetRecord { removed_ms: 1, ..placeholder.clone() },
-            TargetRecord { retired_ms: 1, ..placeholder.clone() },
-            TargetRecord { source: OPERATOR.into(), ..placeholder },
-        ] {
-            assert_eq!(changed.placeholder_ms(), None);
-        }
     }
 
     #[test]
