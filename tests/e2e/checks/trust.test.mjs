@@ -146,7 +146,8 @@ describe("a pin", { concurrency: true }, () => {
     assert.match(await strobe.command("checks"), new RegExp(`--pin[ =]${printer.sha256}`));
 
     await addCheck(strobe, "printer", site.url(), pinned);
-    const row = await untilListed(strobe, "printer", isUp);
+    // A query that runs while the result is stored can lack its new series.
+    const row = await untilListed(strobe, "printer", (row) => isUp(row) && row.certificate_expires_s !== null);
     assert.equal(row.offered_pin, null);
     assert.equal(row.certificate_expires_s, printer.expiresS);
     assert.match(String((await checkOnce(strobe, "unpinned", site.url())).reason), /certificate/);
