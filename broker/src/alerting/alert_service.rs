@@ -179,8 +179,8 @@ impl AlertService {
             coordinator.dispatcher().map_or(0, AlertDispatcher::unsaved_timer_count);
         if unsaved_count > 0 {
             problems.push(format!(
-                "too many alerts are pending to save the timers of {unsaved_count} of them: after a restart or a \
-                 failover, alerts may fire early or late"
+                "there is no room to save the timers of {unsaved_count} alerts: after a restart or a \
+                 failover, alerts may fire early or late, or resolve late"
             ));
         }
         problems

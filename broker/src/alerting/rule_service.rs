@@ -7,7 +7,7 @@ use super::rules::rule_set::{LoadedRuleFile, RuleFileOrigin, RuleFileSource, Rul
 use crate::http::error::ServiceError;
 use crate::system::threads::lock;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Condvar, Mutex, PoisonError, Weak};
 use std::time::Duration;
 use strobe_formats::regex_budget::PatternCosts;
 use strobe_rules::default_rules::{DEFAULT_RULES_NAME, heartbeat_rule_file};
@@ -23,12 +23,16 @@ pub(crate) struct RuleService {
     /// The file that is being saved, which need not be parsed again when it comes into force.
     checked: Mutex<Weak<LoadedRuleFile>>,
     pub(super) published: Mutex<PublishedRules>,
+    /// Signalled when the rule threads have taken up a rule set.
+    pub(super) loaded: Condvar,
     pub(crate) outages: Mutex<OutageWatch>,
 }
 
 /// What the rule threads show of their work. Empty at a broker that does not do the alerting.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PublishedRules {
+    /// That of the rule set that the groups are of. `None` until the alerts of a predecessor are restored.
+    pub(crate) generation: Option<u64>,
     pub(crate) groups: HashMap<GroupName, Arc<GroupStatus>>,
     /// A sentence about alerts that routing has not taken.
     pub(crate) refusal: Option<String>,
@@ -73,6 +77,7 @@ impl RuleService {
             rule_set: Mutex::default(),
             checked: Mutex::default(),
             published: Mutex::default(),
+            loaded: Condvar::new(),
             outages: Mutex::new(outages),
         }
     }
@@ -101,6 +106,18 @@ impl RuleService {
 
     pub(crate) fn snapshot(&self) -> PublishedRules {
         lock(&self.published).clone()
+    }
+
+    /// Returns the state of the groups of `rule_set`. Until the rule threads have taken it up, they would seem to have
+    /// no alerts, so this waits a moment.
+    pub(crate) fn state_of(&self, rule_set: &RuleSet) -> Result<PublishedRules, ServiceError> {
+        let is_behind = |published: &mut PublishedRules| published.generation < rule_set.generation;
+        let waited = self.loaded.wait_timeout_while(lock(&self.published), LOAD_TIMEOUT, is_behind);
+        let published = waited.unwrap_or_else(PoisonError::into_inner).0;
+        if published.generation.is_none() {
+            return Err(ServiceError::unavailable(RESTORING));
+        }
+        Ok(published.clone())
     }
 
     /// Refuses a file that takes the patterns of all saved files beyond their budget, or further beyond it.
@@ -290,3 +307,6 @@ fn check_name(name: &str) -> Result<(), ServiceError> {
 pub(super) const HEARTBEAT_NAME: &str = "heartbeat";
 
 const PATTERN_BYTES_MAX: usize = 128 << 20;
+const LOAD_TIMEOUT: Duration = Duration::from_secs(5);
+const RESTORING: &str =
+    "alerts are being restored after a restart or a failover; try again in a moment";

@@ -15,12 +15,12 @@
 //! Equal inputs give equal steps: every map is ordered, and ids are derived from the seed.
 
 // The state machine. Each file adds one kind of input or output to `AlertDispatcher`.
+mod alert_timers;
 mod dispatcher;
 mod failures;
 mod flush;
 mod grouping;
 mod intake;
-mod pending;
 mod people;
 mod persistence;
 mod sending;

@@ -9,10 +9,10 @@
 
 // What passes from one stage to the next.
 pub mod alert;
+#[doc(hidden)]
+pub mod alert_timer;
 pub use strobe_config::labels;
 pub mod notification;
-#[doc(hidden)]
-pub mod pending_timer;
 
 // What all configuration files are read with.
 pub use strobe_config::{duration, yaml};

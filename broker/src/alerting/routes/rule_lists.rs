@@ -48,14 +48,14 @@ pub(crate) fn log_groups(
 pub(crate) fn alerts(
     call: &ServiceCall<'_, AlertingServices>,
 ) -> Result<ApiResponse, ServiceError> {
-    Ok(list_alerts(call, all_groups))
+    list_alerts(call, all_groups)
 }
 
 pub(crate) fn log_alerts(
     call: &ServiceCall<'_, AlertingServices>,
 ) -> Result<ApiResponse, ServiceError> {
     let tenant = RulerTenant::of(call)?;
-    Ok(list_alerts(call, |rule_set| ruler_groups(rule_set, &tenant)))
+    list_alerts(call, |rule_set| ruler_groups(rule_set, &tenant))
 }
 
 fn all_groups(rule_set: &RuleSet) -> Vec<FiledGroup<'_>> {
@@ -79,7 +79,8 @@ fn list_groups(
     select: impl Fn(&RuleSet) -> Vec<FiledGroup<'_>>,
 ) -> Result<ApiResponse, ServiceError> {
     let selection = RuleSelection::of(call.form)?;
-    let (rule_set, published) = (call.services.rules.rule_set(), call.services.rules.snapshot());
+    let rule_set = call.services.rules.rule_set();
+    let published = call.services.rules.state_of(&rule_set)?;
     let all = select(&rule_set).into_iter();
 
     let (mut groups, mut awaited_token) = (Vec::new(), selection.first_token);
@@ -131,8 +132,9 @@ fn list_groups(
 fn list_alerts(
     call: &ServiceCall<'_, AlertingServices>,
     select: impl Fn(&RuleSet) -> Vec<FiledGroup<'_>>,
-) -> ApiResponse {
-    let (rule_set, published) = (call.services.rules.rule_set(), call.services.rules.snapshot());
+) -> Result<ApiResponse, ServiceError> {
+    let rule_set = call.services.rules.rule_set();
+    let published = call.services.rules.state_of(&rule_set)?;
     let mut alerts = Vec::new();
     for FiledGroup { origin, group, .. } in select(&rule_set) {
         let status = published.status(group);
@@ -141,7 +143,7 @@ fn list_alerts(
             alerts.extend(rule.alerts().map(|alert| alert_json(rule, alert).to_string()));
         }
     }
-    success("alerts", &alerts, None)
+    Ok(success("alerts", &alerts, None))
 }
 
 fn rule_json(

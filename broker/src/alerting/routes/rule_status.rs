@@ -95,7 +95,8 @@ enum ListedRuleState {
 
 /// Responds with a [`RuleOverview`], which borrows the rules because there may be tens of thousands.
 pub(super) fn list(call: &ServiceCall<'_, AlertingServices>) -> Result<ApiResponse, ServiceError> {
-    let (rule_set, published) = (call.services.rules.rule_set(), call.services.rules.snapshot());
+    let rule_set = call.services.rules.rule_set();
+    let published = call.services.rules.state_of(&rule_set)?;
     let metrics = LazyCell::new(|| recent_metrics(call));
     let statuses = Vec::from_iter(rule_set.files.iter().map(|file| {
         Vec::from_iter(file.parsed.groups.iter().map(|group| published.status(group)))

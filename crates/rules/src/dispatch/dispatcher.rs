@@ -4,11 +4,11 @@
 //! `repeat_interval`, keep their length when the clock is stepped.
 
 use super::alert_table::AlertTable;
+use super::alert_timers::AlertTimerTable;
 use super::channel_queue::ChannelQueue;
 use super::group::{AlertGroup, GroupId};
 use super::inhibition::InhibitionIndex;
 use super::logs::{BoundedLog, DeliveryEntry, HistoryRecord};
-use super::pending::PendingTable;
 use super::record::{ChangeTracker, RecordTable, hash_key};
 use super::silence_table::SilenceTable;
 use super::timer_queue::TimerQueue;
@@ -38,7 +38,7 @@ pub struct AlertDispatcher {
     pub(super) used_tokens: TimerQueue<u64>,
     pub(super) history: BoundedLog<HistoryRecord>,
     pub(super) deliveries: BoundedLog<DeliveryEntry>,
-    pub(super) pending: PendingTable,
+    pub(super) alert_timers: AlertTimerTable,
     pub(super) counters: DispatchCounters,
     pub(super) changes: ChangeTracker,
     pub(super) notifications: Vec<Notification>,
@@ -78,7 +78,7 @@ impl AlertDispatcher {
             used_tokens: TimerQueue::default(),
             history: BoundedLog::new(RecordTable::History),
             deliveries: BoundedLog::new(RecordTable::Deliveries),
-            pending: PendingTable::default(),
+            alert_timers: AlertTimerTable::default(),
             counters: DispatchCounters::default(),
             changes: ChangeTracker::default(),
             notifications: Vec::new(),

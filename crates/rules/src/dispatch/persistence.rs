@@ -102,8 +102,8 @@ impl AlertDispatcher {
             RecordTable::History => serde_json::to_vec(self.history.entries().get(&key)?),
             RecordTable::Deliveries => serde_json::to_vec(self.deliveries.entries().get(&key)?),
             RecordTable::Tokens => serde_json::to_vec(&self.used_tokens.deadline_ms(key)?),
-            RecordTable::PendingTimers => serde_json::to_vec(self.pending.timers.get(&key)?),
-            RecordTable::PendingMark => serde_json::to_vec(&self.pending.mark?),
+            RecordTable::AlertTimers => serde_json::to_vec(self.alert_timers.timers.get(&key)?),
+            RecordTable::TimerMark => serde_json::to_vec(&self.alert_timers.mark?),
         };
         Some(json.expect("the keys of all maps are texts or numbers"))
     }
@@ -138,8 +138,8 @@ impl AlertDispatcher {
             RecordTable::History => self.history.insert(key, decode(json)?),
             RecordTable::Deliveries => self.deliveries.insert(key, decode(json)?),
             RecordTable::Tokens => self.used_tokens.set(key, Some(decode(json)?)),
-            RecordTable::PendingTimers => self.pending.insert(key, decode(json)?),
-            RecordTable::PendingMark => self.pending.mark = Some(decode(json)?),
+            RecordTable::AlertTimers => self.alert_timers.insert(key, decode(json)?),
+            RecordTable::TimerMark => self.alert_timers.mark = Some(decode(json)?),
         }
         Some(())
     }

@@ -35,8 +35,8 @@ pub(super) enum RecordTable {
     History = 7,
     Deliveries = 8,
     Tokens = 9,
-    PendingTimers = 10,
-    PendingMark = 11,
+    AlertTimers = 10,
+    TimerMark = 11,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -134,6 +134,6 @@ const TABLES: [RecordTable; 11] = [
     RecordTable::History,
     RecordTable::Deliveries,
     RecordTable::Tokens,
-    RecordTable::PendingTimers,
-    RecordTable::PendingMark,
+    RecordTable::AlertTimers,
+    RecordTable::TimerMark,
 ];

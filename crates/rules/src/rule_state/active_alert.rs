@@ -2,8 +2,8 @@
 
 use super::source::{RecordedSample, RuleSettings};
 use crate::alert::{ReportedAlert, RuleOrigin};
+use crate::alert_timer::PendingBreaks;
 use crate::labels::LabelSet;
-use crate::pending_timer::PendingBreaks;
 use crate::rule_file::{ALERTS, RuleDefinition};
 use strobe_promql::{NAME, SeriesLabels, number};
 

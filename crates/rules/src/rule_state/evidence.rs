@@ -15,6 +15,8 @@ use strobe_promql::{SeriesLabels, SeriesOwner, SeriesOwners};
 pub(super) struct EvidenceGatherer<'a> {
     rule: &'a RuleDefinition,
     gap: Option<&'a DataGap>,
+    /// The series of the rule's answer without their name, if it is partial.
+    answered: &'a HashSet<SeriesLabels>,
     answers: HashMap<String, Result<SeriesIndex, String>>,
     inputs: Option<RecordedInputs>,
     end: EndEvidence,
@@ -60,8 +62,13 @@ struct SeriesIndex {
 }
 
 impl<'a> EvidenceGatherer<'a> {
-    pub(super) fn new(rule: &'a RuleDefinition, gap: Option<&'a DataGap>) -> Self {
-        Self { rule, gap, answers: HashMap::new(), inputs: None, end: EndEvidence::default() }
+    pub(super) fn new(
+        rule: &'a RuleDefinition,
+        gap: Option<&'a DataGap>,
+        answered: &'a HashSet<SeriesLabels>,
+    ) -> Self {
+        let end = EndEvidence::default();
+        Self { rule, gap, answered, answers: HashMap::new(), inputs: None, end }
     }
 
     /// Returns why an alert that is due to fire must wait, if it may be only an effect of missing data.
@@ -101,7 +108,7 @@ impl<'a> EvidenceGatherer<'a> {
 
         if let Some(gap) = self.gap
             && round.now_ms - gap.since_ms < FAILOVER_MS
-            && self.may_have_ended_unseen(alert, round)
+            && self.may_have_ended_unseen(gap, alert, round)
         {
             return Some(gap.reason.clone());
         }
@@ -151,8 +158,10 @@ impl<'a> EvidenceGatherer<'a> {
             return Some(reason);
         }
 
-        let gap = self.gap.filter(|gap| round.now_ms - gap.since_ms < SETTLE_MS)?;
-        (!self.can_see_past(gap, alert, round)).then(|| gap.reason.clone())
+        let gap = self.gap?;
+        let may_be_hidden =
+            round.now_ms - gap.since_ms < SETTLE_MS && !self.can_see_past(gap, alert, round);
+        (may_be_hidden || self.has_come_within_reach(alert, round)).then(|| gap.reason.clone())
     }
 
     /// Finds out why a firing alert is not in the result.
@@ -161,7 +170,15 @@ impl<'a> EvidenceGatherer<'a> {
         alert: &ActiveAlert,
         round: &mut EvaluationRound<'_>,
     ) -> AbsenceVerdict {
-        match self.judge_data(alert, round) {
+        let verdict = self.judge_data(alert, round);
+        if let Some(gap) = self.gap
+            && matches!(verdict, AbsenceVerdict::Cleared)
+            && self.has_come_within_reach(alert, round)
+        {
+            return AbsenceVerdict::Unknown(DoubtCause::Outage, gap.reason.clone());
+        }
+
+        match verdict {
             AbsenceVerdict::Cleared if self.spans_restart(alert, round) => AbsenceVerdict::Unknown(
                 DoubtCause::Outage,
                 "its range includes a restart or a failover".to_owned(),
@@ -405,31 +422,56 @@ impl<'a> EvidenceGatherer<'a> {
         seconds.is_some_and(|seconds| (held_ms - ARRIVAL_MS) as f64 <= seconds * 1000.0)
     }
 
+    /// Returns whether the rule's query yields a series now that its partial answer lacked. The samples that seem to
+    /// show a recovery may have come within reach only after that answer, so this is asked last.
+    fn has_come_within_reach(
+        &mut self,
+        alert: &ActiveAlert,
+        round: &mut EvaluationRound<'_>,
+    ) -> bool {
+        let series = alert.series.without_name();
+        if self.rule.is_logql() || round.ignores_missing_data() || self.answered.contains(&series) {
+            return false;
+        }
+
+        let query = self.rule.query();
+        self.ask(query, round).is_ok_and(|holding| holding.by_labels.contains_key(&series))
+    }
+
     /// Returns whether a condition may hold only because a broker has just failed. If that broker has the newest
     /// samples of a series, or its stale marker, a query finds the older ones that another broker has.
     fn may_have_ended_unseen(
         &mut self,
+        gap: &DataGap,
         alert: &ActiveAlert,
         round: &mut EvaluationRound<'_>,
     ) -> bool {
         if self.rule.is_logql() {
             return false;
         }
-        // A condition that has lasted for all of `for` loses little by a short wait.
-        if self.rule.for_ms > 0 {
-            return true;
-        }
 
-        // Without `for`, a wait could lose the alert of a short event, so it needs a sign of old samples.
-        if self.rule.facts.window_ms > 0 {
-            return false;
-        }
-        let has_waited = alert.active_ms < round.now_ms;
-        let recent_s = (round.query_ms - RECENT_MS) as f64 / 1000.0;
-        if has_waited
-            || self.newest_sample_s(alert, round).is_some_and(|newest_s| newest_s < recent_s)
-        {
-            return true;
+        if self.rule.for_ms > 0 {
+            // Only a sample from after the failure is sure to be the newest, and it speaks only for its own metric.
+            let facts = &self.rule.facts;
+            let is_plain =
+                facts.window_ms == 0 && facts.metrics.len() == 1 && !facts.has_aggregation;
+            let failed_ms = gap.since_ms - (round.now_ms - round.query_ms) - ARRIVAL_MS;
+            let is_current = |newest_s: f64| newest_s * 1000.0 >= failed_ms as f64;
+            if !is_plain || !self.newest_sample_s(alert, round).is_some_and(is_current) {
+                return true;
+            }
+        } else {
+            // Without `for`, a wait could lose the alert of a short event, so it needs a sign of old samples.
+            if self.rule.facts.window_ms > 0 {
+                return false;
+            }
+            let has_waited = alert.active_ms < round.now_ms;
+            let recent_s = (round.query_ms - RECENT_MS) as f64 / 1000.0;
+            if has_waited
+                || self.newest_sample_s(alert, round).is_some_and(|newest_s| newest_s < recent_s)
+            {
+                return true;
+            }
         }
 
         // The newer samples may have come within reach only after the rule's own query.

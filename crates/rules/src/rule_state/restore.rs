@@ -6,9 +6,9 @@ use super::group::RuleGroupState;
 use super::rule::{RESOLUTION, RuleState, stale_marker};
 use super::source::{RecordedSample, RuleDataSource, RuleSettings};
 use crate::alert::ReportedAlert;
+use crate::alert_timer::{AlertTimer, PendingBreaks, SavedTimers};
 use crate::default_rules::DEFAULT_RULES_NAME;
 use crate::labels::ALERT_NAME;
-use crate::pending_timer::{PendingBreaks, PendingTimer, SavedTimers};
 use crate::rule_file::{RuleDefinition, RuleKind};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -75,8 +75,13 @@ impl InheritedState {
             firing.into_iter().filter_map(|it| InheritedAlert::firing(it, now_ms)).collect();
         let is_complete = saved.as_ref().is_some_and(|saved| saved.is_complete);
         if let Some(SavedTimers { timers, saved_ms, .. }) = saved {
+            let (cleared, pending): (Vec<_>, Vec<_>) =
+                timers.into_iter().partition(|timer| timer.cleared_ms.is_some());
+            if now_ms.saturating_sub(saved_ms) <= COUNTED_OUTAGE_MS {
+                restore_cleared_times(&mut alerts, &cleared);
+            }
             let restore_timer = |timer| InheritedAlert::of_timer(timer, saved_ms, now_ms);
-            alerts.extend(timers.into_iter().filter_map(restore_timer));
+            alerts.extend(pending.into_iter().filter_map(restore_timer));
         }
 
         // If a query fails, series stay for the look-back, or `for` begins again.
@@ -200,7 +205,7 @@ impl InheritedAlert {
     }
 
     /// Returns `None` if the rules have not run for too long.
-    fn of_timer(timer: PendingTimer, saved_ms: i64, now_ms: i64) -> Option<Self> {
+    fn of_timer(timer: AlertTimer, saved_ms: i64, now_ms: i64) -> Option<Self> {
         let outage_ms = now_ms.saturating_sub(saved_ms);
         if outage_ms > OUTAGE_TOLERANCE_MS {
             return None;
@@ -297,6 +302,22 @@ impl SuccessorRule<'_> {
     }
 }
 
+/// Lets `keep_firing_for` go on. Otherwise frequent failovers would keep an alert from ever resolving.
+fn restore_cleared_times(firing: &mut [InheritedAlert], timers: &[AlertTimer]) {
+    // The labels of a reported alert include the external ones, so it is known by its origin.
+    let by_origin: HashMap<_, _> = timers
+        .iter()
+        .map(|timer| ((&timer.rule_id, &timer.series, timer.active_ms), timer.cleared_ms))
+        .collect();
+    for InheritedAlert { alert, report, .. } in firing {
+        let Some(origin) = report.as_ref().and_then(|report| report.origin.as_ref()) else {
+            continue;
+        };
+        let key = (&origin.rule_id, &origin.series, origin.active_ms);
+        alert.cleared_ms = by_origin.get(&key).copied().flatten();
+    }
+}
+
 fn end(mut report: ReportedAlert, now_ms: i64) -> ReportedAlert {
     report.ends_ms = Some(now_ms);
     report.annotations.set(RESOLUTION, "Resolved because its rule was changed or removed.");
@@ -309,7 +330,7 @@ fn end(mut report: ReportedAlert, now_ms: i64) -> ReportedAlert {
 const INTERRUPTED_ALERTS: &str = "(last_over_time(timestamp(ALERTS_FOR_STATE)[1h:1m]) \
     == last_over_time((timestamp(ALERTS_FOR_STATE) <= time() - 240)[1h:1m])) \
     - last_over_time(ALERTS_FOR_STATE[1h])";
-/// An outage up to this long counts towards `for`. It is a query's look-back, as for `ALERTS_FOR_STATE`.
+/// An outage up to this long counts towards `for` and `keep_firing_for`. It is a query's look-back, as for `ALERTS_FOR_STATE`.
 const COUNTED_OUTAGE_MS: i64 = 300_000;
 /// Prometheus' outage tolerance.
 const OUTAGE_TOLERANCE_MS: i64 = 3_600_000;

@@ -6,13 +6,13 @@ use super::admission::admit;
 use super::evidence::{AbsenceVerdict, DataGap, EvidenceGatherer, RETIRED, has_host_returned};
 use super::round::{EvaluationRound, INSTANCE, UP};
 use super::source::RecordedSample;
+use crate::alert_timer::PendingBreaks;
 use crate::default_rules::is_heartbeat;
 use crate::labels::{ALERT_NAME, LabelFingerprint, LabelSet};
-use crate::pending_timer::PendingBreaks;
 use crate::rule_file::{RuleDefinition, RuleKind};
 use crate::rule_template::{TemplateContext, sample_value};
 use gotmpl::Value;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 use strobe_promql::{NAME, SeriesLabels, SeriesOwner, SeriesOwners};
 use strobe_wire::schema::STALE;
@@ -96,12 +96,14 @@ impl RuleState {
             return samples.map_or_else(|_| Vec::new(), |samples| self.with_stale_markers(samples));
         }
 
+        let partial = result.iter().flatten().filter(|_| self.gap.is_some());
+        let answered = partial.map(|sample| sample.labels.without_name()).collect();
         let holding = result.and_then(|samples| self.expand(samples, round));
         self.last_error = holding.as_ref().err().cloned();
         // A failed rule moves its alerts on too, so that they are marked as unknown.
         let mut alerts = holding.unwrap_or_default();
         admit(&self.definition, &self.alerts, &mut alerts, round);
-        self.advance(alerts, round);
+        self.advance(alerts, &answered, round);
 
         // A group that runs ten times a second need not write to the disk as often. In Prometheus it does.
         let is_fresh =
@@ -223,10 +225,11 @@ impl RuleState {
     fn advance(
         &mut self,
         mut alerts: BTreeMap<LabelFingerprint, ActiveAlert>,
+        answered: &HashSet<SeriesLabels>,
         round: &mut EvaluationRound<'_>,
     ) {
         let (rule, now_ms) = (&*self.definition, round.now_ms);
-        let mut evidence = EvidenceGatherer::new(rule, self.gap.as_ref());
+        let mut evidence = EvidenceGatherer::new(rule, self.gap.as_ref(), answered);
         let absent_hosts = AbsentHosts::default();
 
         // An alert that fired before its host was marked as not always on ends below.

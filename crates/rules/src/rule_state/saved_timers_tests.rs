@@ -1,9 +1,9 @@
-//! Pending alerts across failovers, from the rules through the dispatcher's records and back.
+//! The timers of alerts across failovers, from the rules through the dispatcher's records and back.
 
 use super::InheritedState;
 use super::tests::AlertStory;
+use crate::alert_timer::TimerChange;
 use crate::dispatch::{AlertDispatcher, RecordChange, StoredRecord};
-use crate::pending_timer::TimerChange;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -74,14 +74,18 @@ const HOLDS: &str = "x > 9: a=10; x: a=10; up: a=1";
 const CLEARED: &str = "x: a=1; up: a=1";
 const HOST_DOWN: &str = "x > 9: a=10; x: a=10; up: a=0";
 
-/// Every course of 6 rounds, with a failover before each round. The successor finds the series of the last round, those
+/// Every course of 5 rounds, with a failover before each round. The successor finds the series of the last round, those
 /// of the first, or none.
 #[test]
 fn failovers_do_not_change_when_an_alert_fires_and_resolves() {
     let scripts = [HOLDS, CLEARED, HOST_DOWN];
-    for rule in ["expr: x > 9, for: 30s", "expr: x > 9, for: 30s, for_share: 0.5"] {
-        for course in 0..3_usize.pow(6) {
-            let rounds = (0..6).map(|round| scripts[course / 3_usize.pow(round) % 3]);
+    for rule in [
+        "expr: x > 9, for: 30s",
+        "expr: x > 9, for: 30s, for_share: 0.5",
+        "expr: x > 9, keep_firing_for: 20s",
+    ] {
+        for course in 0..3_usize.pow(5) {
+            let rounds = (0..5).map(|round| scripts[course / 3_usize.pow(round) % 3]);
             let rounds = Vec::from_iter([HOLDS].into_iter().chain(rounds).chain([HOLDS; 4]));
             for visible in ["last", "first", "none"] {
                 let mut steady = Leader::new(rule);

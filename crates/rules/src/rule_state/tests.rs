@@ -11,7 +11,7 @@ use expect_test::expect;
 use strobe_promql::SeriesLabels;
 
 /// Answers from a script such as `x > 9: a=10 b=12; up: a=1`, in which `a` and `b` are instances. The words
-/// `late`, `fails`, `partial`, `full`, `retired`, `untold` and `silenced` describe the circumstances. `a+` has a further label.
+/// `late`, `misses`, `fails`, `partial`, `full`, `retired`, `untold` and `silenced` describe the circumstances. `a+` has a further label.
 /// An answer after `once` is given only to the first query.
 #[derive(Default)]
 pub(super) struct ScriptedSource {
@@ -43,6 +43,13 @@ impl RuleDataSource for ScriptedSource {
         if let Some(rest) = self.script.strip_prefix("late; ") {
             self.script = rest.to_owned();
             return Ok(QueryAnswer::default());
+        }
+        if let Some(rest) = self.script.strip_prefix("misses; ") {
+            self.script = rest.to_owned();
+            return Ok(QueryAnswer {
+                samples: Vec::new(),
+                partial_reason: Some("away".to_owned()),
+            });
         }
         if self.script.contains("fails") || self.script.contains(&format!("{expression} errs")) {
             return Err("timeout".to_owned());
@@ -254,6 +261,34 @@ fn right_after_a_failure_a_rule_without_for_waits_only_if_its_sample_is_old() {
     // The event may have left the range by the next round.
     let mut story = AlertStory::prometheus("expr: 'increase(x[1m]) > 0'");
     story.step(200, "partial; increase(x[1m]) > 0: a=1; timestamp(x): a=150", "a fires");
+}
+
+/// The fresh samples that seem to show a recovery were out of reach of the rule's own query.
+#[test]
+fn data_that_returns_right_after_a_partial_answer_ends_no_alert() {
+    let answers = "x > 9: a=10; x: a=10; up: a=1; timestamp(x): a=400";
+    let returned = format!("misses; partial; {answers}");
+    for new in [AlertStory::new, AlertStory::prometheus] {
+        // The data may have been partial for long, because another broker is down too.
+        for first in ["x > 9: a=10", "partial; x > 9: a=10; timestamp(x): a=0"] {
+            let mut story = new("expr: x > 9, for: 10m");
+            story.step(0, first, "");
+            story.step(400, &returned, "");
+            story.step(600, "x > 9: a=10", "a fires");
+
+            let mut story = new("expr: x > 9");
+            story.step(0, first, "a fires");
+            story.step(400, &returned, "a unknown: the data is partial: away");
+        }
+    }
+}
+
+#[test]
+fn right_after_a_failure_an_alert_is_due_as_usual_if_its_samples_still_arrive() {
+    let mut story = AlertStory::prometheus("expr: x > 9, for: 1m");
+    story.step(0, "x > 9: a=10 b=10", "");
+    story.step(60, "partial; x > 9: a=10 b=10; timestamp(x): a=50 b=59", "b fires");
+    story.step(70, "partial; x > 9: a=10 b=10; timestamp(x): a=65 b=69", "a fires");
 }
 
 /// A broker may be away for one round.

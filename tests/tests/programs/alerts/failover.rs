@@ -59,19 +59,18 @@ fn every_pending_alert_keeps_its_timer_when_the_leader_is_killed() {
     std::fs::write(&file, rules).unwrap();
     all[0].command(&["rules", "apply", &file, "--yes"]).unwrap();
 
-    let timers = |strobe: &TestStrobe| {
-        let answer =
-            strobe.http.wait_for("/api/v1/alerts", |answer| slow_timers(answer).len() == 24);
-        slow_timers(&answer)
-    };
-    let before = timers(&all[0]);
+    let has_all = |answer: &Value| slow_timers(answer).len() == 24;
+    let before = slow_timers(&all[0].http.wait_for("/api/v1/alerts", has_all));
 
     // An answer to a later change shows that the timers are replicated.
     all[0].http.fire(&[json!({ "alertname": "Later" })]);
     let leader = all.iter().position(|strobe| has_metric(strobe, "alerting_active 1")).unwrap();
     all[leader].broker.kill();
 
-    assert_eq!(timers(&all[(leader + 1) % 3]), before);
+    // Until the alerts are restored, the list must be refused instead of empty.
+    let successor = &all[(leader + 1) % 3];
+    let first = successor.http.json("/api/v1/alerts");
+    assert_eq!(slow_timers(&first), before);
 }
 
 #[test]

@@ -15,10 +15,10 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Instant;
 use strobe_promql::{CallerHandle, StandingQuery};
 use strobe_rules::alert::ReportedAlert;
+use strobe_rules::alert_timer::TimerChange;
 use strobe_rules::duration::format_ms;
 use strobe_rules::labels::LabelSet;
 use strobe_rules::log_rules::KeywordWatch;
-use strobe_rules::pending_timer::TimerChange;
 use strobe_rules::rule_state::{InheritedState, RuleGroupState, RuleState};
 
 /// All that is dropped when another broker takes over.
@@ -31,7 +31,7 @@ pub(super) struct RuleTenure {
     /// The predecessor's alerts, until the first rules are loaded.
     inherited: InheritedState,
     ledger: AlertLedger,
-    /// What has happened to pending alerts since the last report.
+    /// What has happened to the timers of alerts since the last report.
     timer_changes: Vec<TimerChange>,
     /// The alerts about rules that fire.
     troubles: HashMap<LabelSet, ReportedAlert>,
@@ -143,9 +143,12 @@ impl RuleTenure {
         self.timer_changes = vec![TimerChange::EndAll];
         self.timer_changes.extend(statuses.clone().flat_map(|status| status.state.timers()));
 
-        let published =
+        let groups =
             statuses.map(|status| (GroupName::of(status.state.group()), Arc::clone(status)));
-        lock(&self.environment.rules.published).groups = published.collect();
+        let mut published = lock(&self.environment.rules.published);
+        published.groups = groups.collect();
+        published.generation = new.generation;
+        self.environment.rules.loaded.notify_all();
     }
 
     /// Returns the most urgent round that one of `idle_count` workers may take.

@@ -1,4 +1,4 @@
-//! The timers of pending alerts, on their way between the rules and the replicated alert records.
+//! The timers of `for` and `keep_firing_for`, on their way between the rules and the replicated alert records.
 //!
 //! `ALERTS_FOR_STATE` cannot carry a timer over a failover. Its end may be on the broker that has failed, it does not
 //! hold the breaks of `for_share`, and anybody can write it.
@@ -6,9 +6,9 @@
 use crate::labels::{LabelFingerprint, LabelSet};
 use serde::{Deserialize, Serialize};
 
-/// How far a pending alert has got towards its `for`. It is stored as JSON.
+/// How far a pending alert has got towards firing, or a cleared one towards its end. It is stored as JSON.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct PendingTimer {
+pub struct AlertTimer {
     pub(crate) rule_id: String,
     /// Without the external labels.
     pub(crate) labels: LabelSet,
@@ -16,6 +16,8 @@ pub struct PendingTimer {
     pub(crate) series: LabelSet,
     pub(crate) active_ms: i64,
     pub(crate) breaks: PendingBreaks,
+    /// When the condition of a firing alert ceased to hold. `None` if the alert is pending.
+    pub(crate) cleared_ms: Option<i64>,
     /// Why the alert is held back, or its condition cannot be seen.
     pub(crate) unknown_reason: Option<String>,
 }
@@ -32,9 +34,9 @@ pub(crate) struct PendingBreaks {
 /// What the rules tell the dispatcher about timers.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum TimerChange {
-    /// An alert has become pending, or its timer has changed.
-    Set(PendingTimer),
-    /// An alert has ended or fired.
+    /// A timer has begun or changed.
+    Set(AlertTimer),
+    /// An alert has ended or fired, or the condition of a firing one holds again.
     End { rule_id: String, alert: LabelFingerprint },
     /// Other rules are in force, and their timers follow.
     EndAll,
@@ -43,7 +45,7 @@ pub enum TimerChange {
 /// The timers that a predecessor has left.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SavedTimers {
-    pub(crate) timers: Vec<PendingTimer>,
+    pub(crate) timers: Vec<AlertTimer>,
     /// The rules ran until then at least.
     pub(crate) saved_ms: i64,
     /// Whether an alert without a timer is sure not to have been pending.

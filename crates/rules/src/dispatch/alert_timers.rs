@@ -1,4 +1,4 @@
-//! Keeps the timers of pending alerts among the records, for the rules of a successor. Routing does not use them.
+//! Keeps the timers of `for` and `keep_firing_for` among the records, for the rules of a successor. Routing does not use them.
 //!
 //! Each timer is a record, written when it begins, changes or ends. One more record, the *mark*, says when and in which
 //! epoch they were last current. A broker of 0.1.2 neither reads nor writes these records, so the timers are dropped if
@@ -7,16 +7,16 @@
 
 use super::dispatcher::AlertDispatcher;
 use super::record::{RecordTable, hash_key};
+use crate::alert_timer::{AlertTimer, SavedTimers, TimerChange};
 use crate::labels::{LabelFingerprint, LabelSet};
-use crate::pending_timer::{PendingTimer, SavedTimers, TimerChange};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug, Default)]
-pub(super) struct PendingTable {
-    pub(super) timers: BTreeMap<u64, PendingTimer>,
+pub(super) struct AlertTimerTable {
+    pub(super) timers: BTreeMap<u64, AlertTimer>,
     /// `None` until the first timer is set, so that an idle broker writes nothing.
-    pub(super) mark: Option<PendingMark>,
+    pub(super) mark: Option<TimerMark>,
     /// The keys of the timers that had no room.
     unsaved: BTreeSet<u64>,
     bytes: usize,
@@ -24,7 +24,7 @@ pub(super) struct PendingTable {
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(super) struct PendingMark {
+pub(super) struct TimerMark {
     epoch: u64,
     saved_ms: i64,
     is_complete: bool,
@@ -34,25 +34,25 @@ impl AlertDispatcher {
     /// Names the epoch that this dispatcher was restored in. A standalone broker always has the same.
     #[doc(hidden)]
     pub fn begin_epoch(&mut self, epoch: u64) {
-        self.pending.epoch = epoch;
-        match &mut self.pending.mark {
+        self.alert_timers.epoch = epoch;
+        match &mut self.alert_timers.mark {
             Some(mark) if mark.epoch == epoch => return,
             Some(mark) if epoch <= mark.epoch.saturating_add(1) => mark.epoch = epoch,
             Some(_) => {
-                self.pending.mark = None;
+                self.alert_timers.mark = None;
                 self.end_all_timers();
             }
             None => return,
         }
-        self.changes.mark(RecordTable::PendingMark, MARK_KEY);
+        self.changes.mark(RecordTable::TimerMark, MARK_KEY);
     }
 
     /// Returns the timers as the rules have left them, if that is known.
     #[doc(hidden)]
     #[must_use]
     pub fn saved_timers(&self) -> Option<SavedTimers> {
-        let PendingMark { saved_ms, is_complete, .. } = self.pending.mark?;
-        let timers = self.pending.timers.values().cloned().collect();
+        let TimerMark { saved_ms, is_complete, .. } = self.alert_timers.mark?;
+        let timers = self.alert_timers.timers.values().cloned().collect();
         Some(SavedTimers { timers, saved_ms, is_complete })
     }
 
@@ -68,15 +68,15 @@ impl AlertDispatcher {
             };
         }
 
-        let PendingTable { timers, mark, unsaved, epoch, .. } = &mut self.pending;
+        let AlertTimerTable { timers, mark, unsaved, epoch, .. } = &mut self.alert_timers;
         let is_complete = unsaved.is_empty();
-        let is_outdated = |mark: PendingMark| {
+        let is_outdated = |mark: TimerMark| {
             mark.is_complete != is_complete
                 || !timers.is_empty() && mark.saved_ms.abs_diff(now_ms) >= MARK_EVERY_MS
         };
         if is_changed || mark.is_some_and(is_outdated) {
-            *mark = Some(PendingMark { epoch: *epoch, saved_ms: now_ms, is_complete });
-            self.changes.mark(RecordTable::PendingMark, MARK_KEY);
+            *mark = Some(TimerMark { epoch: *epoch, saved_ms: now_ms, is_complete });
+            self.changes.mark(RecordTable::TimerMark, MARK_KEY);
         }
     }
 
@@ -84,45 +84,45 @@ impl AlertDispatcher {
     #[doc(hidden)]
     #[must_use]
     pub fn unsaved_timer_count(&self) -> usize {
-        self.pending.unsaved.len()
+        self.alert_timers.unsaved.len()
     }
 
     /// Returns whether anything has to be written, as do the two functions below.
-    fn set_timer(&mut self, timer: PendingTimer) -> bool {
+    fn set_timer(&mut self, timer: AlertTimer) -> bool {
         let key = timer_key(&timer.rule_id, timer.labels.fingerprint());
         let had_record = self.end_timer(key);
-        if self.pending.bytes + size_of_timer(&timer) > BYTES_MAX {
-            self.pending.unsaved.insert(key);
+        if self.alert_timers.bytes + size_of_timer(&timer) > BYTES_MAX {
+            self.alert_timers.unsaved.insert(key);
             return had_record;
         }
 
-        self.pending.insert(key, timer);
-        self.changes.mark(RecordTable::PendingTimers, key);
+        self.alert_timers.insert(key, timer);
+        self.changes.mark(RecordTable::AlertTimers, key);
         true
     }
 
     fn end_timer(&mut self, key: u64) -> bool {
-        self.pending.unsaved.remove(&key);
-        let Some(timer) = self.pending.timers.remove(&key) else { return false };
-        self.pending.bytes -= size_of_timer(&timer);
-        self.changes.mark(RecordTable::PendingTimers, key);
+        self.alert_timers.unsaved.remove(&key);
+        let Some(timer) = self.alert_timers.timers.remove(&key) else { return false };
+        self.alert_timers.bytes -= size_of_timer(&timer);
+        self.changes.mark(RecordTable::AlertTimers, key);
         true
     }
 
     fn end_all_timers(&mut self) -> bool {
-        self.pending.unsaved.clear();
-        self.pending.bytes = 0;
-        let ended = std::mem::take(&mut self.pending.timers);
+        self.alert_timers.unsaved.clear();
+        self.alert_timers.bytes = 0;
+        let ended = std::mem::take(&mut self.alert_timers.timers);
         for key in ended.keys() {
-            self.changes.mark(RecordTable::PendingTimers, *key);
+            self.changes.mark(RecordTable::AlertTimers, *key);
         }
         !ended.is_empty()
     }
 }
 
-impl PendingTable {
+impl AlertTimerTable {
     /// Adds a timer whose key is not in use.
-    pub(super) fn insert(&mut self, key: u64, timer: PendingTimer) {
+    pub(super) fn insert(&mut self, key: u64, timer: AlertTimer) {
         self.bytes += size_of_timer(&timer);
         self.timers.insert(key, timer);
     }
@@ -134,7 +134,7 @@ fn timer_key(rule_id: &str, alert: LabelFingerprint) -> u64 {
 }
 
 /// Returns about the size of a timer's record.
-fn size_of_timer(timer: &PendingTimer) -> usize {
+fn size_of_timer(timer: &AlertTimer) -> usize {
     let size_of_labels = |labels: &LabelSet| -> usize {
         labels.0.iter().map(|(name, value)| name.len() + value.len() + LABEL_SYNTAX_BYTES).sum()
     };
