@@ -29,6 +29,8 @@ pub struct ActiveAlert {
     pub(super) breaks: PendingBreaks,
     /// When it was taken over after a restart or a failover, if it fired then.
     pub(super) restored_ms: Option<i64>,
+    /// The same if it was pending then, and did not wait for anything else.
+    pub(super) inherited_ms: Option<i64>,
     /// Whether its rule was changed across that restart.
     pub(super) has_new_rule: bool,
     /// Whether its rule would give it more labels by now than it began with.
@@ -92,6 +94,7 @@ impl ActiveAlert {
         self.doubt.clone_from(&before.doubt);
         self.breaks = PendingBreaks { past_ms: before.breaks.total_ms(now_ms), since_ms: None };
         self.restored_ms = before.restored_ms;
+        self.inherited_ms = before.inherited_ms;
         self.has_new_rule = before.has_new_rule;
     }
 
@@ -207,5 +210,7 @@ const UPGRADE_MS: i64 = 600_000;
 pub(super) const ALERTS_FOR_STATE: &str = "ALERTS_FOR_STATE";
 /// Outlasts a restart of an agent, and the time that a broker takes to notice a lost host.
 pub(super) const ENDED_SERIES_MS: i64 = 60_000;
+/// After a restart, agents try to connect at least every 8 s, and then send what they have kept.
+pub(super) const BACKLOG_MS: i64 = 20_000;
 const SILENT_SOURCE_MS: i64 = 3_600_000;
 const UNKNOWN_MS_MAX: i64 = 7 * 86_400_000;

@@ -3,7 +3,9 @@
 //! For a rule in Prometheus' format, only an answer that is known to be incomplete counts: a partial one, one from an
 //! [outage](super::data_outage), and those just after a restart. The questions are asked only when an alert begins or ends, and each at most once for a rule and round.
 
-use super::active_alert::{ActiveAlert, AlertProvenance, DoubtCause, ENDED_SERIES_MS};
+mod sample_age;
+
+use super::active_alert::{ActiveAlert, AlertProvenance, BACKLOG_MS, DoubtCause, ENDED_SERIES_MS};
 use super::end_evidence::{EndEvidence, EndState};
 use super::round::{EvaluationRound, INSTANCE, SourceLiveness, UP, labels_agree};
 use super::source::RecordedSample;
@@ -108,9 +110,18 @@ impl<'a> EvidenceGatherer<'a> {
 
         if let Some(gap) = self.gap
             && round.now_ms - gap.since_ms < FAILOVER_MS
-            && self.may_have_ended_unseen(gap, alert, round)
+            && self.may_have_ended_unseen(gap.since_ms, alert, round)
         {
             return Some(gap.reason.clone());
+        }
+
+        // The samples that have ended its condition may still be with their sender.
+        if let Some(inherited_ms) = alert.inherited_ms
+            && self.rule.facts.first_selector.is_some()
+            && (0..BACKLOG_MS).contains(&(round.now_ms - inherited_ms))
+            && self.may_have_ended_unseen(inherited_ms, alert, round)
+        {
+            return Some(RESTARTED.to_owned());
         }
 
         let instance = alert.series.value(INSTANCE);
@@ -154,6 +165,7 @@ impl<'a> EvidenceGatherer<'a> {
         // What would hold on missing data and does not has really ended.
         if !self.rule.facts.tests_absence
             && let Some(reason) = round.outage_reason(self.rule)
+            && !self.has_seen_end(alert, round)
         {
             return Some(reason);
         }
@@ -391,113 +403,6 @@ impl<'a> EvidenceGatherer<'a> {
         })
     }
 
-    /// Returns whether the data within reach is enough for this alert. A broker may be away for days, while its
-    /// hosts have long been sending to the others.
-    fn can_see_past(
-        &mut self,
-        gap: &DataGap,
-        alert: &ActiveAlert,
-        round: &mut EvaluationRound<'_>,
-    ) -> bool {
-        if self.rule.is_logql() {
-            return !self.may_hide_lines(gap, round);
-        }
-
-        let facts = &self.rule.facts;
-        let past_window_ms = round.now_ms - gap.since_ms - facts.window_ms.min(WINDOW_WAIT_MS_MAX);
-        if SETTLE_MS <= past_window_ms {
-            return true;
-        }
-        if past_window_ms < 0 || self.spans_hosts(alert) {
-            return false;
-        }
-
-        // The newest sample within reach may be older than the one that made the alert fire.
-        if facts.first_selector.is_none() {
-            return true;
-        }
-        let seconds = self.newest_sample_s(alert, round);
-        // Samples are read at the query's time, which lags by the group's `query_offset`.
-        let held_ms = alert.held_ms - (round.now_ms - round.query_ms);
-        seconds.is_some_and(|seconds| (held_ms - ARRIVAL_MS) as f64 <= seconds * 1000.0)
-    }
-
-    /// Returns whether the rule's query yields a series now that its partial answer lacked. The samples that seem to
-    /// show a recovery may have come within reach only after that answer, so this is asked last.
-    fn has_come_within_reach(
-        &mut self,
-        alert: &ActiveAlert,
-        round: &mut EvaluationRound<'_>,
-    ) -> bool {
-        let series = alert.series.without_name();
-        if self.rule.is_logql() || round.ignores_missing_data() || self.answered.contains(&series) {
-            return false;
-        }
-
-        let query = self.rule.query();
-        self.ask(query, round).is_ok_and(|holding| holding.by_labels.contains_key(&series))
-    }
-
-    /// Returns whether a condition may hold only because a broker has just failed. If that broker has the newest
-    /// samples of a series, or its stale marker, a query finds the older ones that another broker has.
-    fn may_have_ended_unseen(
-        &mut self,
-        gap: &DataGap,
-        alert: &ActiveAlert,
-        round: &mut EvaluationRound<'_>,
-    ) -> bool {
-        if self.rule.is_logql() {
-            return false;
-        }
-
-        if self.rule.for_ms > 0 {
-            // Only a sample from after the failure is sure to be the newest, and it speaks only for its own metric.
-            let facts = &self.rule.facts;
-            let is_plain =
-                facts.window_ms == 0 && facts.metrics.len() == 1 && !facts.has_aggregation;
-            let failed_ms = gap.since_ms - (round.now_ms - round.query_ms) - ARRIVAL_MS;
-            let is_current = |newest_s: f64| newest_s * 1000.0 >= failed_ms as f64;
-            if !is_plain || !self.newest_sample_s(alert, round).is_some_and(is_current) {
-                return true;
-            }
-        } else {
-            // Without `for`, a wait could lose the alert of a short event, so it needs a sign of old samples.
-            if self.rule.facts.window_ms > 0 {
-                return false;
-            }
-            let has_waited = alert.active_ms < round.now_ms;
-            let recent_s = (round.query_ms - RECENT_MS) as f64 / 1000.0;
-            if has_waited
-                || self.newest_sample_s(alert, round).is_some_and(|newest_s| newest_s < recent_s)
-            {
-                return true;
-            }
-        }
-
-        // The newer samples may have come within reach only after the rule's own query.
-        let series = alert.series.without_name();
-        self.ask(self.rule.query(), round).is_ok_and(|holding| !holding.contains(&series))
-    }
-
-    /// Returns the time of the newest sample behind an alert, or else of the newest that its host has of that metric.
-    fn newest_sample_s(
-        &mut self,
-        alert: &ActiveAlert,
-        round: &mut EvaluationRound<'_>,
-    ) -> Option<f64> {
-        let selector = self.rule.facts.first_selector.as_ref()?;
-        let times = self.ask(&format!("timestamp({selector})"), round).ok()?;
-        let instance = alert.series.value(INSTANCE);
-        let of_host = times.largest_of_instance(&alert.series).filter(|_| !instance.is_empty());
-        times.by_labels.get(&alert.series.without_name()).copied().or(of_host)
-    }
-
-    /// Returns whether the window of a LogQL rule may have lines that are out of reach. A broker that is away gets no
-    /// new ones.
-    fn may_hide_lines(&self, gap: &DataGap, round: &EvaluationRound<'_>) -> bool {
-        round.query_ms - gap.since_ms < self.rule.facts.window_ms.saturating_add(SETTLE_MS)
-    }
-
     /// Returns a host that fed an aggregate until it was lost just now. `max(temperature) > 90` also ceases to
     /// hold when the hot host dies.
     fn lost_contributor(
@@ -618,12 +523,8 @@ const SERIES_GONE: &str = "its series has disappeared";
 const SETTLE_MS: i64 = 300_000;
 /// By then a failed broker's copy answers, or its senders have moved to the others.
 const FAILOVER_MS: i64 = 30_000;
-/// The usual scrape interval.
-const RECENT_MS: i64 = 15_000;
 /// A window of days is trusted before all of it lies behind an outage.
 const WINDOW_WAIT_MS_MAX: i64 = 3_600_000;
-/// A sample that is dated a little before an evaluation may have arrived after it.
-const ARRIVAL_MS: i64 = 2_000;
 /// How long a rule about lost hosts is given to notice one.
 const LOSS_REPORT_MS: i64 = 60_000;
 /// The series of lost hosts that each alert over several hosts is compared with.

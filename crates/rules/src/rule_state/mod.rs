@@ -25,6 +25,8 @@ mod end_evidence;
 mod episode_tests;
 mod evidence;
 mod group;
+#[cfg(test)]
+mod partial_data_tests;
 mod restore;
 #[cfg(test)]
 mod restore_tests;

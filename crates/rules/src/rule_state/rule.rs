@@ -1,7 +1,7 @@
 //! One evaluation of one rule: from its query's result to changed alerts and samples to record.
 
 use super::absent_hosts::{AbsentHosts, NOT_ALWAYS_ON, is_switched_off};
-use super::active_alert::{ActiveAlert, AlertProvenance, DoubtCause};
+use super::active_alert::{ActiveAlert, AlertProvenance, BACKLOG_MS, DoubtCause};
 use super::admission::admit;
 use super::evidence::{AbsenceVerdict, DataGap, EvidenceGatherer, RETIRED, has_host_returned};
 use super::round::{EvaluationRound, INSTANCE, UP};
@@ -333,7 +333,13 @@ impl RuleState {
             // An incomplete answer is no break in the condition.
             None if alert.fired_ms.is_none() => match evidence.reason_to_stay_pending(alert, round)
             {
-                Some(reason) => AbsenceVerdict::Unknown(DoubtCause::Outage, reason),
+                Some(reason) => {
+                    // Nor does its time count towards `for`. After a long outage it does, as in Prometheus.
+                    if alert.provenance != AlertProvenance::Restored {
+                        alert.breaks.since_ms.get_or_insert(round.now_ms);
+                    }
+                    AbsenceVerdict::Unknown(DoubtCause::Outage, reason)
+                }
                 None => return alert.outlasts_break(&self.definition, round.now_ms),
             },
             None => evidence.judge_absence(alert, round),
@@ -349,7 +355,11 @@ impl RuleState {
                 // A clock that was set back must not keep it firing until it has caught up.
                 let cleared_ms =
                     alert.cleared_ms.map_or(now_ms, |cleared_ms| cleared_ms.min(now_ms));
+
+                // The fault may have returned during a restart, in samples that are still with their sender.
+                let backlog_ms = BACKLOG_MS.min(self.definition.keep_firing_for_ms);
                 is_kept(*alert.cleared_ms.insert(cleared_ms))
+                    || alert.was_restored_within(backlog_ms, now_ms)
             }
             AbsenceVerdict::Persists => {
                 alert.doubt = None;

@@ -67,6 +67,8 @@ impl ActiveAlert {
             active_ms: timer.active_ms,
             held_ms: saved_ms,
             breaks: timer.breaks,
+            // An alert that waits already does not begin to wait anew, or frequent failovers would keep it from firing.
+            inherited_ms: timer.unknown_reason.is_none().then_some(now_ms),
             ..Self::default()
         };
         if let Some(reason) = timer.unknown_reason {

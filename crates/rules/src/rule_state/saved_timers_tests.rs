@@ -24,7 +24,7 @@ impl Leader {
 
     fn evaluate(&mut self, second: i64, script: &str) -> String {
         let before = self.story.state.clone();
-        let reported = self.story.changes(second, script);
+        let reported = self.story.changes(second, &format!("{script}; timestamp(x): a={second}"));
         self.save(self.story.state.timer_changes_since(&before), second);
         reported
     }
@@ -79,11 +79,7 @@ const HOST_DOWN: &str = "x > 9: a=10; x: a=10; up: a=0";
 #[test]
 fn failovers_do_not_change_when_an_alert_fires_and_resolves() {
     let scripts = [HOLDS, CLEARED, HOST_DOWN];
-    for rule in [
-        "expr: x > 9, for: 30s",
-        "expr: x > 9, for: 30s, for_share: 0.5",
-        "expr: x > 9, keep_firing_for: 20s",
-    ] {
+    for rule in ["expr: x > 9, for: 30s", "expr: x > 9, for: 30s, for_share: 0.5"] {
         for course in 0..3_usize.pow(5) {
             let rounds = (0..5).map(|round| scripts[course / 3_usize.pow(round) % 3]);
             let rounds = Vec::from_iter([HOLDS].into_iter().chain(rounds).chain([HOLDS; 4]));
@@ -107,6 +103,42 @@ fn failovers_do_not_change_when_an_alert_fires_and_resolves() {
                 }
             }
         }
+    }
+}
+
+#[test]
+fn keep_firing_for_goes_on_but_outlasts_the_backlog_of_a_restart() {
+    for (failovers, wanted_s) in [(&[][..], 70), (&[20, 45], 70), (&[20, 45, 69], 89)] {
+        let mut leader = Leader::new("expr: x > 9, keep_firing_for: 1m");
+        leader.evaluate(0, HOLDS);
+        let resolved_s = (10..).find(|second| {
+            if failovers.contains(second) {
+                leader.fail_over(*second);
+            }
+            leader.evaluate(*second, CLEARED) == "a resolved"
+        });
+        assert_eq!(resolved_s, Some(wanted_s), "{failovers:?}");
+    }
+}
+
+#[test]
+fn an_alert_that_is_due_after_a_restart_waits_once_for_the_backlog() {
+    let old = format!("{HOLDS}; timestamp(x): a=5");
+    for (later_s, later, wanted) in
+        [(43, CLEARED, ""), (43, HOLDS, "a fires"), (60, &old, "a fires")]
+    {
+        let mut leader = Leader::new("expr: x > 9, for: 30s");
+        leader.evaluate(0, HOLDS);
+        leader.fail_over(40);
+        assert_eq!(leader.evaluate(40, &old), "");
+        assert_eq!(leader.evaluate(later_s, later), wanted);
+    }
+
+    let mut leader = Leader::new("expr: x > 9, for: 30s");
+    leader.evaluate(0, HOLDS);
+    for (second, wanted) in [(40, ""), (50, "a fires")] {
+        leader.fail_over(second);
+        assert_eq!(leader.evaluate(second, &old), wanted);
     }
 }
 
