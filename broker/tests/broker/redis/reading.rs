@@ -34,7 +34,7 @@ fn an_empty_store_answers_from_a_full_redis() {
     let mut mirror = mirror(&store, &server.url(), later);
     let (samples, warnings) = query(&store, all, base);
     assert_eq!((samples, warnings.len()), (0, 1), "{warnings:?}");
-    mirror.pass(later);
+    drive(&mut mirror, later);
     for round in 0..2 {
         assert_eq!(query(&store, all, base), (60, vec![]), "round {round}");
     }
@@ -108,7 +108,7 @@ fn a_redis_that_hangs_costs_a_query_one_time_out() {
     }
     let (store, _writer) = open(&found, base + 1000);
     let mut mirror = mirror(&store, &server.url(), base + 1000);
-    mirror.pass(base + 1000);
+    drive(&mut mirror, base + 1000);
     // All twenty hosts: each would wait by itself.
     assert_eq!(query(&store, "x[1h]", base), (1200, vec![]));
     server.signal(Signal::SIGSTOP);
