@@ -31,7 +31,7 @@ pub(crate) struct RuleService {
 /// What the rule threads show of their work. Empty at a broker that does not do the alerting.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PublishedRules {
-    /// That of the rule set that the groups are of. `None` until the alerts of a predecessor are restored.
+    /// The generation of the rule set that `groups` come from. `None` until the alerts of a predecessor are restored.
     pub(crate) generation: Option<u64>,
     pub(crate) groups: HashMap<GroupName, Arc<GroupStatus>>,
     /// A sentence about alerts that routing has not taken.

@@ -31,7 +31,7 @@ pub(super) struct TimerMark {
 }
 
 impl AlertDispatcher {
-    /// Names the epoch that this dispatcher was restored in. A standalone broker always has the same.
+    /// Sets the epoch that this dispatcher was restored in, and drops the timers if an earlier epoch has ignored them.
     #[doc(hidden)]
     pub fn begin_epoch(&mut self, epoch: u64) {
         self.alert_timers.epoch = epoch;
@@ -56,7 +56,7 @@ impl AlertDispatcher {
         Some(SavedTimers { timers, saved_ms, is_complete })
     }
 
-    /// Applies changes of timers. Call it every few seconds also without any, to show that the rules run.
+    /// Applies changes of timers. Call it every few seconds, even with no changes, to record that the rules run.
     #[doc(hidden)]
     pub fn save_timers(&mut self, changes: Vec<TimerChange>, now_ms: i64) {
         let mut is_changed = false;
@@ -87,7 +87,7 @@ impl AlertDispatcher {
         self.alert_timers.unsaved.len()
     }
 
-    /// Returns whether anything has to be written, as do the two functions below.
+    /// Returns whether a record has changed.
     fn set_timer(&mut self, timer: AlertTimer) -> bool {
         let key = timer_key(&timer.rule_id, timer.labels.fingerprint());
         let had_record = self.end_timer(key);
@@ -101,6 +101,7 @@ impl AlertDispatcher {
         true
     }
 
+    /// Returns whether the timer had a record.
     fn end_timer(&mut self, key: u64) -> bool {
         self.alert_timers.unsaved.remove(&key);
         let Some(timer) = self.alert_timers.timers.remove(&key) else { return false };
@@ -109,6 +110,7 @@ impl AlertDispatcher {
         true
     }
 
+    /// Returns whether any timer had a record.
     fn end_all_timers(&mut self) -> bool {
         self.alert_timers.unsaved.clear();
         self.alert_timers.bytes = 0;
@@ -133,7 +135,7 @@ fn timer_key(rule_id: &str, alert: LabelFingerprint) -> u64 {
     hash_key([rule_id, &format!("{:x}", alert.0)])
 }
 
-/// Returns about the size of a timer's record.
+/// Returns the approximate size of a timer's record.
 fn size_of_timer(timer: &AlertTimer) -> usize {
     let size_of_labels = |labels: &LabelSet| -> usize {
         labels.0.iter().map(|(name, value)| name.len() + value.len() + LABEL_SYNTAX_BYTES).sum()

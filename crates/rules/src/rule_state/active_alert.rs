@@ -29,7 +29,7 @@ pub struct ActiveAlert {
     pub(super) breaks: PendingBreaks,
     /// When it was taken over after a restart or a failover, if it fired then.
     pub(super) restored_ms: Option<i64>,
-    /// The same if it was pending then, and did not wait for anything else.
+    /// When it was taken over as pending, unless it was already being held back.
     pub(super) inherited_ms: Option<i64>,
     /// Whether its rule was changed across that restart.
     pub(super) has_new_rule: bool,

@@ -334,7 +334,7 @@ impl RuleState {
             None if alert.fired_ms.is_none() => match evidence.reason_to_stay_pending(alert, round)
             {
                 Some(reason) => {
-                    // Nor does its time count towards `for`. After a long outage it does, as in Prometheus.
+                    // The timer pauses meanwhile, except just after a long outage, where Prometheus lets it run.
                     if alert.provenance != AlertProvenance::Restored {
                         alert.breaks.since_ms.get_or_insert(round.now_ms);
                     }

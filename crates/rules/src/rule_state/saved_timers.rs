@@ -13,7 +13,7 @@ impl RuleGroupState {
     #[doc(hidden)]
     pub fn timers(&self) -> impl Iterator<Item = TimerChange> {
         self.rules.iter().flat_map(|rule| {
-            rule.alerts().filter(|alert| alert.has_timer()).map(|alert| rule.set_timer(alert))
+            rule.alerts().filter(|alert| alert.has_timer()).map(|alert| rule.timer_change(alert))
         })
     }
 
@@ -32,7 +32,7 @@ impl RuleGroupState {
 
             for (key, alert) in rule.alerts.iter().filter(|(_, alert)| alert.has_timer()) {
                 if !earlier.timed_alert(*key).is_some_and(|old| alert.has_same_timer(old)) {
-                    changes.push(rule.set_timer(alert));
+                    changes.push(rule.timer_change(alert));
                 }
             }
         }
@@ -45,7 +45,7 @@ impl RuleState {
         self.alerts.get(&key).filter(|alert| alert.has_timer())
     }
 
-    fn set_timer(&self, alert: &ActiveAlert) -> TimerChange {
+    fn timer_change(&self, alert: &ActiveAlert) -> TimerChange {
         TimerChange::Set(AlertTimer {
             rule_id: self.definition.id.clone(),
             labels: alert.labels.clone(),
@@ -67,7 +67,7 @@ impl ActiveAlert {
             active_ms: timer.active_ms,
             held_ms: saved_ms,
             breaks: timer.breaks,
-            // An alert that waits already does not begin to wait anew, or frequent failovers would keep it from firing.
+            // It waits for the backlog only once. Otherwise frequent failovers would keep it from firing.
             inherited_ms: timer.unknown_reason.is_none().then_some(now_ms),
             ..Self::default()
         };

@@ -265,7 +265,7 @@ impl RuleDataSource for BrokerDataSource<'_> {
 
 impl RuleEnvironment {
     /// Waits until the copy of a broker that has just failed answers, for at most 15 s. That broker has a share of the
-    /// series of alerts, which have to be ended, or restored from if no timers are saved.
+    /// `ALERTS_FOR_STATE` series. The successor ends the outdated ones, and reads them if no timers were saved.
     pub(super) fn wait_for_copies(&self) {
         let outcome = self.waiting_queries.run(&CallerHandle::default(), |query| {
             let deadline = query.deadline.within(COPY_QUERY_MS_MAX);

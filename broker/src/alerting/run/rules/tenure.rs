@@ -212,7 +212,7 @@ impl RuleTenure {
         }
 
         if is_review_due || self.ledger.has_unreported() || !self.timer_changes.is_empty() {
-            // As one input, the end of a timer is never stored without the alert that it has fired.
+            // One input is written atomically, so an alert that fires is never stored as neither pending nor firing.
             alerts.report(self.number, |dispatcher, now_ms| {
                 dispatcher.save_timers(std::mem::take(&mut self.timer_changes), now_ms);
                 self.ledger.report(|alert| {

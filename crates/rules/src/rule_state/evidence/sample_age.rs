@@ -37,7 +37,7 @@ impl EvidenceGatherer<'_> {
         round: &mut EvaluationRound<'_>,
     ) -> bool {
         let series = alert.series.without_name();
-        self.is_plain()
+        self.follows_newest_sample()
             && self.has_sample_since(alert.held_ms, alert, round)
             // That sample may have arrived only after the rule's own query.
             && self.ask(self.rule.query(), round).is_ok_and(|holding| !holding.contains(&series))
@@ -73,7 +73,7 @@ impl EvidenceGatherer<'_> {
 
         if self.rule.for_ms > 0 {
             // Only a sample from after the failure is sure to be the newest, and it speaks only for its own metric.
-            if !self.is_plain() || !self.has_sample_since(failed_ms, alert, round) {
+            if !self.follows_newest_sample() || !self.has_sample_since(failed_ms, alert, round) {
                 return true;
             }
         } else {
@@ -96,7 +96,7 @@ impl EvidenceGatherer<'_> {
     }
 
     /// Returns whether the newest sample of a series alone decides the rule's condition.
-    fn is_plain(&self) -> bool {
+    fn follows_newest_sample(&self) -> bool {
         let facts = &self.rule.facts;
         facts.window_ms == 0 && facts.metrics.len() == 1 && !facts.has_aggregation
     }
