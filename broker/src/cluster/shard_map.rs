@@ -20,6 +20,8 @@ pub struct ShardMap {
     pub addresses: Vec<(u64, String)>,
     /// The resolved addresses of the other members. A name may have several, or none.
     pub peers: Vec<(u64, SocketAddr)>,
+    /// The ids of the members that the leader does not hear from.
+    pub(crate) down_members: Vec<u64>,
 }
 
 impl ShardMap {
@@ -32,10 +34,12 @@ impl ShardMap {
             (owned.epoch != 0).then_some(ShardOwner { broker: owned.owner, epoch: owned.epoch })
         };
 
-        let current = members::members(state);
-        let current = current.into_iter().filter(|member| member.stage() != MemberStage::Left);
-        let addresses = current.map(|member| (member.id, member.address)).collect();
-        Self { me, owners: Shard::all().map(owner).collect(), addresses, peers: Vec::new() }
+        let mut current = members::members(state);
+        current.retain(|member| member.stage() != MemberStage::Left);
+        let down_members = current.iter().filter(|it| it.down).map(|it| it.id).collect();
+        let addresses = current.into_iter().map(|member| (member.id, member.address)).collect();
+        let owners = Shard::all().map(owner).collect();
+        Self { me, owners, addresses, peers: Vec::new(), down_members }
     }
 
     /// Replaces the owners of these shards.

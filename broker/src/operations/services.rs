@@ -37,6 +37,7 @@ use crate::storage::StorageServices;
 use crate::storage::bucket::stranded_history;
 use crate::storage::encryption_service::EncryptionService;
 use crate::storage::redis_service::RedisService;
+use crate::system::clock::monotonic;
 use crate::system::threads::lock;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -105,7 +106,11 @@ impl OperationServices {
 
         let is_full = strobe_journal::free_bytes(&config.dir)
             .is_ok_and(|free| free < settings.hot().free_bytes_min);
-        lock(&alerting.rules.outages).note_start(downtime_ms(&config.dir), !is_full);
+        let downtime_ms = downtime_ms(&config.dir);
+        lock(&alerting.rules.outages).note_start(downtime_ms, !is_full);
+        if downtime_ms > 0 {
+            parts.health.pauses().note_restart(monotonic());
+        }
 
         let health = Arc::new(HealthService {
             dir: parts.config.dir.clone(),

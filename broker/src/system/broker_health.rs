@@ -5,6 +5,7 @@
 
 use crate::system::clock::{monotonic, sleep_until};
 use crate::system::disk_health::DiskHealth;
+use crate::system::intake_pauses::IntakePauses;
 use crate::system::threads::lock;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
@@ -43,6 +44,7 @@ struct SharedFaults {
     /// `None` outside a cluster.
     membership: Mutex<Option<MembershipWord>>,
     disk: DiskHealth,
+    pauses: IntakePauses,
 }
 
 /// For how long the faults can be relied on. After a pause, writes may come before the control plane has had its turn.
@@ -89,6 +91,10 @@ impl BrokerFault {
 impl BrokerHealth {
     pub(crate) fn disk(&self) -> &DiskHealth {
         &self.0.disk
+    }
+
+    pub(crate) fn pauses(&self) -> &IntakePauses {
+        &self.0.pauses
     }
 
     pub(crate) fn set(&self, fault: BrokerFault, holds: bool) {

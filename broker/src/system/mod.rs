@@ -6,6 +6,7 @@ pub(crate) mod config_files;
 pub(crate) mod database;
 pub(crate) mod disk_health;
 pub(crate) mod error;
+pub(crate) mod intake_pauses;
 pub(crate) mod line_buffer;
 pub(crate) mod query_memory;
 pub(crate) mod replace;

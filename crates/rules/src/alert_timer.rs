@@ -38,6 +38,8 @@ pub enum TimerChange {
     Set(AlertTimer),
     /// An alert has ended or fired, or the condition of a firing one holds again.
     End { rule_id: String, alert: LabelFingerprint },
+    /// An alert has ended, and its series get stale markers.
+    EndSeries(LabelFingerprint),
     /// Other rules are in force, and their timers follow.
     EndAll,
 }
@@ -50,6 +52,8 @@ pub struct SavedTimers {
     pub(crate) saved_ms: i64,
     /// Whether an alert without a timer is sure not to have been pending.
     pub(crate) is_complete: bool,
+    /// The alerts that have ended last. Their stale markers may not have been stored.
+    pub(crate) ended: Vec<LabelFingerprint>,
 }
 
 impl PendingBreaks {

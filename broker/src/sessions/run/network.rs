@@ -130,6 +130,9 @@ impl NetworkLoop {
                 let mut counts = SessionCounts { turned_at: Some(now), ..self.sessions.counts() };
                 counts.storing &= !self.peers.health.disk().writer.is_stalled();
                 self.settings.on_timeout(now, counts.storing);
+                if counts.storing {
+                    self.peers.health.pauses().note_storing(now);
+                }
                 self.health.publish_net_counts(counts);
                 self.health.publish_links(self.sessions.peer_links(now));
                 self.stream_owners.note_turn(now);
@@ -251,6 +254,7 @@ impl NetworkLoop {
                     self.writes.owners.follow(map);
                     self.peers.set_members(map.me, &map.addresses);
                     self.stream_owners.follow(map, now);
+                    self.peers.health.pauses().follow_down_members(&map.down_members, now);
                     // A list without this broker is from before it joined.
                     if map.addresses.iter().any(|(id, _)| *id == map.me) {
                         self.store.note_members(map.addresses.iter().map(|(id, _)| *id).collect());

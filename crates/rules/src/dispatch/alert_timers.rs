@@ -4,6 +4,9 @@
 //! epoch they were last current. A broker of 0.1.2 neither reads nor writes these records, so the timers are dropped if
 //! an epoch has passed without a mark. The rules then fall back on `ALERTS_FOR_STATE`, as they do for the timers that
 //! had no room.
+//!
+//! The mark also lists the alerts that have ended last. It tells a successor which series in `ALERTS_FOR_STATE` are left
+//! over from these rules, and not forwarded by another installation.
 
 use super::dispatcher::AlertDispatcher;
 use super::record::{RecordTable, hash_key};
@@ -15,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Debug, Default)]
 pub(super) struct AlertTimerTable {
     pub(super) timers: BTreeMap<u64, AlertTimer>,
-    /// `None` until the first timer is set, so that an idle broker writes nothing.
+    /// `None` until the rules of this version have run.
     pub(super) mark: Option<TimerMark>,
     /// The keys of the timers that had no room.
     unsaved: BTreeSet<u64>,
@@ -23,11 +26,19 @@ pub(super) struct AlertTimerTable {
     epoch: u64,
 }
 
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct TimerMark {
     epoch: u64,
     saved_ms: i64,
     is_complete: bool,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    ended: Vec<EndedAlert>,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+struct EndedAlert {
+    alert: LabelFingerprint,
+    ended_ms: i64,
 }
 
 impl AlertDispatcher {
@@ -51,31 +62,43 @@ impl AlertDispatcher {
     #[doc(hidden)]
     #[must_use]
     pub fn saved_timers(&self) -> Option<SavedTimers> {
-        let TimerMark { saved_ms, is_complete, .. } = self.alert_timers.mark?;
+        let TimerMark { saved_ms, is_complete, ref ended, .. } =
+            *self.alert_timers.mark.as_ref()?;
+        let ended = ended.iter().map(|ended| ended.alert).collect();
         let timers = self.alert_timers.timers.values().cloned().collect();
-        Some(SavedTimers { timers, saved_ms, is_complete })
+        Some(SavedTimers { timers, saved_ms, is_complete, ended })
     }
 
     /// Applies changes of timers. Call it every few seconds, even with no changes, to record that the rules run.
     #[doc(hidden)]
     pub fn save_timers(&mut self, changes: Vec<TimerChange>, now_ms: i64) {
         let mut is_changed = false;
+        let mut just_ended = Vec::new();
         for change in changes {
             is_changed |= match change {
                 TimerChange::Set(timer) => self.set_timer(timer),
                 TimerChange::End { rule_id, alert } => self.end_timer(timer_key(&rule_id, alert)),
+                TimerChange::EndSeries(alert) => {
+                    just_ended.push(EndedAlert { alert, ended_ms: now_ms });
+                    true
+                }
                 TimerChange::EndAll => self.end_all_timers(),
             };
         }
 
         let AlertTimerTable { timers, mark, unsaved, epoch, .. } = &mut self.alert_timers;
         let is_complete = unsaved.is_empty();
-        let is_outdated = |mark: TimerMark| {
+        let is_outdated = |mark: &TimerMark| {
             mark.is_complete != is_complete
                 || !timers.is_empty() && mark.saved_ms.abs_diff(now_ms) >= MARK_EVERY_MS
         };
-        if is_changed || mark.is_some_and(is_outdated) {
-            *mark = Some(TimerMark { epoch: *epoch, saved_ms: now_ms, is_complete });
+        if is_changed || mark.as_ref().is_none_or(is_outdated) {
+            let mut ended = mark.take().map(|mark| mark.ended).unwrap_or_default();
+            ended.retain(|earlier| earlier.ended_ms.abs_diff(now_ms) < ENDED_MS_MAX);
+            ended.extend(just_ended);
+            ended.drain(..ended.len().saturating_sub(ENDED_ALERTS_MAX));
+
+            *mark = Some(TimerMark { epoch: *epoch, saved_ms: now_ms, is_complete, ended });
             self.changes.mark(RecordTable::TimerMark, MARK_KEY);
         }
     }
@@ -147,6 +170,10 @@ fn size_of_timer(timer: &AlertTimer) -> usize {
 const MARK_KEY: u64 = 0;
 /// After a long outage, at most this much of the time that an alert was pending is forgotten.
 const MARK_EVERY_MS: u64 = 30_000;
+/// Stale markers are stored within this time, or the successor has taken over and stores them.
+const ENDED_MS_MAX: u64 = 30_000;
+/// Keeps the mark under 16 KiB. Without its marker, a series still ends after a query's look-back.
+const ENDED_ALERTS_MAX: usize = 256;
 /// About 20,000 timers, and a tenth of the room of all alert records.
 const BYTES_MAX: usize = 8 << 20;
 /// The key, the rule's id, the times, and the names of the fields.

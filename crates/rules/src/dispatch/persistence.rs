@@ -103,7 +103,7 @@ impl AlertDispatcher {
             RecordTable::Deliveries => serde_json::to_vec(self.deliveries.entries().get(&key)?),
             RecordTable::Tokens => serde_json::to_vec(&self.used_tokens.deadline_ms(key)?),
             RecordTable::AlertTimers => serde_json::to_vec(self.alert_timers.timers.get(&key)?),
-            RecordTable::TimerMark => serde_json::to_vec(&self.alert_timers.mark?),
+            RecordTable::TimerMark => serde_json::to_vec(self.alert_timers.mark.as_ref()?),
         };
         Some(json.expect("the keys of all maps are texts or numbers"))
     }

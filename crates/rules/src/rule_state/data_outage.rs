@@ -5,7 +5,7 @@
 
 use crate::rule_file::{ExpressionFacts, RuleDefinition};
 
-/// A time in which samples were not stored, or were dated by a clock that has been set since.
+/// A time in which samples were not stored or were held up, or were dated by a clock that has been set since.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DataOutage {
     /// A clause for people, such as "broker 2 cannot store samples".
@@ -21,19 +21,24 @@ impl DataOutage {
 
     /// Returns whether the result of `rule` may be wrong because of this outage.
     pub(super) fn concerns(&self, rule: &RuleDefinition) -> bool {
-        rule.all_facts().any(|facts| self.concerns_expression(rule, facts))
+        self.wait_ms(rule, RESUME_MS).is_some_and(|wait_ms| self.ended_ago_ms < wait_ms)
     }
 
-    fn concerns_expression(&self, rule: &RuleDefinition, facts: &ExpressionFacts) -> bool {
-        let reads_stored_data = rule.is_logql()
-            || facts.reads_any_metric
-            || facts.metrics.iter().any(|name| name != FINDINGS);
+    /// Returns for how long after its end it concerns `rule`, if the senders take `resume_ms` to catch up.
+    pub(super) fn wait_ms(&self, rule: &RuleDefinition, resume_ms: i64) -> Option<i64> {
+        let reads_stored_data = |facts: &&ExpressionFacts| {
+            rule.is_logql()
+                || facts.reads_any_metric
+                || facts.metrics.iter().any(|name| name != FINDINGS)
+        };
 
         // A gap makes a rate or a count too small by its share of the window.
-        let window_ms = facts.window_ms.min(WINDOW_MS_MAX);
-        let is_negligible = self.length_ms.saturating_mul(NEGLIGIBLE_SHARE) < window_ms;
-        let wait_ms = RESUME_MS + if is_negligible { 0 } else { window_ms };
-        reads_stored_data && self.ended_ago_ms < wait_ms
+        let range_wait_ms = |facts: &ExpressionFacts| {
+            let window_ms = facts.window_ms.min(WINDOW_MS_MAX);
+            let is_negligible = self.length_ms.saturating_mul(NEGLIGIBLE_SHARE) < window_ms;
+            if is_negligible { 0 } else { window_ms }
+        };
+        Some(resume_ms + rule.all_facts().filter(reads_stored_data).map(range_wait_ms).max()?)
     }
 }
 

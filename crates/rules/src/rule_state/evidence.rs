@@ -1,8 +1,9 @@
 //! Decides what it means that a series has left a rule's result, or has entered it, when data may be missing.
 //!
 //! For a rule in Prometheus' format, only an answer that is known to be incomplete counts: a partial one, one from an
-//! [outage](super::data_outage), and those just after a restart. The questions are asked only when an alert begins or ends, and each at most once for a rule and round.
+//! [outage](super::data_outage), and those just after a restart or a [pause](late_samples). The questions are asked only when an alert begins or ends, and each at most once for a rule and round.
 
+mod late_samples;
 mod sample_age;
 
 use super::active_alert::{ActiveAlert, AlertProvenance, BACKLOG_MS, DoubtCause, ENDED_SERIES_MS};
@@ -88,6 +89,10 @@ impl<'a> EvidenceGatherer<'a> {
         let can_shrink = self.spans_hosts(alert) || 0 < facts.window_ms;
         let may_be_an_effect = facts.tests_absence || facts.tests_for_less && can_shrink;
         if may_be_an_effect && let Some(reason) = round.outage_reason(self.rule) {
+            return Some(reason);
+        }
+
+        if let Some(reason) = self.pause_that_may_raise(alert, may_be_an_effect, round) {
             return Some(reason);
         }
 
@@ -195,6 +200,10 @@ impl<'a> EvidenceGatherer<'a> {
                 DoubtCause::Outage,
                 "its range includes a restart or a failover".to_owned(),
             ),
+            AbsenceVerdict::Cleared => match self.pause_that_may_hide(alert, round) {
+                Some(reason) => AbsenceVerdict::Unknown(DoubtCause::Outage, reason),
+                None => AbsenceVerdict::Cleared,
+            },
             verdict => verdict,
         }
     }

@@ -26,6 +26,8 @@ mod episode_tests;
 mod evidence;
 mod group;
 #[cfg(test)]
+mod late_sample_tests;
+#[cfg(test)]
 mod partial_data_tests;
 mod restore;
 #[cfg(test)]

@@ -8,7 +8,7 @@ use super::source::{RecordedSample, RuleDataSource, RuleSettings};
 use crate::alert::ReportedAlert;
 use crate::alert_timer::{AlertTimer, PendingBreaks, SavedTimers};
 use crate::default_rules::DEFAULT_RULES_NAME;
-use crate::labels::ALERT_NAME;
+use crate::labels::{ALERT_NAME, LabelFingerprint};
 use crate::rule_file::{RuleDefinition, RuleKind};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -19,8 +19,10 @@ use strobe_promql::{NAME, SeriesLabels};
 pub struct InheritedState {
     alerts: Vec<InheritedAlert>,
     rules: Vec<RuleState>,
-    /// Alerts that are in `ALERTS_FOR_STATE`. Their series end unless they are among `alerts`.
+    /// Alerts that are in `ALERTS_FOR_STATE`. Another installation may have forwarded them.
     recorded: Vec<ActiveAlert>,
+    /// The alerts that the predecessor has ended last.
+    ended: BTreeSet<LabelFingerprint>,
 }
 
 #[derive(Debug)]
@@ -74,6 +76,7 @@ impl InheritedState {
         let mut alerts: Vec<_> =
             firing.into_iter().filter_map(|it| InheritedAlert::firing(it, now_ms)).collect();
         let is_complete = saved.as_ref().is_some_and(|saved| saved.is_complete);
+        let ended = saved.iter().flat_map(|saved| saved.ended.iter().copied()).collect();
         if let Some(SavedTimers { timers, saved_ms, .. }) = saved {
             let (cleared, pending): (Vec<_>, Vec<_>) =
                 timers.into_iter().partition(|timer| timer.cleared_ms.is_some());
@@ -89,7 +92,7 @@ impl InheritedState {
         let recorded = recorded.samples.iter().filter_map(InheritedAlert::pending);
         if is_complete {
             let recorded = recorded.map(|inherited| inherited.alert).collect();
-            return Self { alerts, recorded, ..Self::default() };
+            return Self { alerts, recorded, ended, ..Self::default() };
         }
 
         alerts.extend(recorded);
@@ -126,14 +129,9 @@ impl InheritedState {
             }
         }
 
-        // The predecessor may have failed before the stale markers of an alert were stored.
-        for alert in self.recorded {
-            let mut namesakes = by_name.get(alert.labels.value(ALERT_NAME)).into_iter().flatten();
-            if namesakes.any(|successor| successor.could_continue(&alert)) {
-                ended_series.extend(alert.samples().map(|sample| sample.labels));
-            }
-        }
-
+        let mut continued = BTreeSet::new();
+        let mut ended_keys = self.ended;
+        let mut continued_keys = BTreeSet::new();
         let mut ended = Vec::new();
         for mut inherited in self.alerts {
             // A rule that has moved to another file or group has a new id, and is known by name and labels.
@@ -143,6 +141,7 @@ impl InheritedState {
             let successor =
                 fitting.min_by_key(|successor| successor.rule.definition.id != inherited.rule_id);
             let Some(SuccessorRule { rule, settings, is_default }) = successor else {
+                ended_keys.insert(inherited.alert.labels.fingerprint());
                 ended.extend(inherited.report.map(|report| end(report, now_ms)));
                 continue;
             };
@@ -161,14 +160,17 @@ impl InheritedState {
 
             // Firing alerts come first, so their own `ALERTS_FOR_STATE` does not make them pending.
             let key = inherited.alert.labels.fingerprint();
+            continued_keys.insert(key);
             for sample in
                 Arc::make_mut(&mut rule.alerts).entry(key).or_insert(inherited.alert).samples()
             {
-                // The successor continues this series, so it must not get a stale marker.
-                ended_series.remove(&sample.labels);
+                continued.insert(sample.labels.clone());
                 Arc::make_mut(&mut rule.written).insert(sample.labels);
             }
         }
+
+        ended_series.extend(left_over_series(self.recorded, &ended_keys, &continued_keys));
+        ended_series.retain(|series| !continued.contains(series));
 
         // Without their markers these series still end, when a query no longer looks back to them.
         if !ended_series.is_empty() {
@@ -300,6 +302,26 @@ impl SuccessorRule<'_> {
             .filter(|(name, value)| *name != ALERT_NAME && !value.contains("{{"));
         rule.kind == RuleKind::Alerting && fixed.all(fits)
     }
+}
+
+/// Returns the series whose stale markers the predecessor may have failed to store: those of its alerts that have ended
+/// or fired. What else is in `ALERTS_FOR_STATE` was forwarded.
+fn left_over_series(
+    recorded: Vec<ActiveAlert>,
+    ended: &BTreeSet<LabelFingerprint>,
+    continued: &BTreeSet<LabelFingerprint>,
+) -> impl Iterator<Item = SeriesLabels> {
+    let mut samples = Vec::new();
+    for pending in recorded {
+        let key = pending.labels.fingerprint();
+        if ended.contains(&key) || continued.contains(&key) {
+            samples.extend(pending.samples());
+        }
+        if ended.contains(&key) {
+            samples.extend(ActiveAlert { fired_ms: Some(pending.active_ms), ..pending }.samples());
+        }
+    }
+    samples.into_iter().map(|sample| sample.labels)
 }
 
 /// Lets `keep_firing_for` go on. Otherwise frequent failovers would keep an alert from ever resolving.

@@ -331,17 +331,22 @@ impl RuleState {
                 format!("rule evaluation failed: {why}"),
             ),
             // An incomplete answer is no break in the condition.
-            None if alert.fired_ms.is_none() => match evidence.reason_to_stay_pending(alert, round)
-            {
-                Some(reason) => {
-                    // The timer pauses meanwhile, except just after a long outage, where Prometheus lets it run.
-                    if alert.provenance != AlertProvenance::Restored {
-                        alert.breaks.since_ms.get_or_insert(round.now_ms);
-                    }
-                    AbsenceVerdict::Unknown(DoubtCause::Outage, reason)
+            None if alert.fired_ms.is_none() => {
+                let reason = evidence.reason_to_stay_pending(alert, round);
+                if reason.is_none() && alert.outlasts_break(&self.definition, round.now_ms) {
+                    return true;
                 }
-                None => return alert.outlasts_break(&self.definition, round.now_ms),
-            },
+                let Some(reason) = reason.or_else(|| evidence.pause_that_may_hide(alert, round))
+                else {
+                    return false;
+                };
+
+                // The timer pauses meanwhile, except just after a long outage, where Prometheus lets it run.
+                if alert.provenance != AlertProvenance::Restored {
+                    alert.breaks.since_ms.get_or_insert(round.now_ms);
+                }
+                AbsenceVerdict::Unknown(DoubtCause::Outage, reason)
+            }
             None => evidence.judge_absence(alert, round),
         };
 

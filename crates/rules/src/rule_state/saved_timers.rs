@@ -28,6 +28,9 @@ impl RuleGroupState {
                     let rule_id = rule.definition.id.clone();
                     changes.push(TimerChange::End { rule_id, alert: *key });
                 }
+                if !rule.alerts.contains_key(key) {
+                    changes.push(TimerChange::EndSeries(*key));
+                }
             }
 
             for (key, alert) in rule.alerts.iter().filter(|(_, alert)| alert.has_timer()) {

@@ -172,16 +172,23 @@ fn breaks_before_a_long_outage_do_not_count_either() {
     assert_eq!(leader.firing_second(2000), 2000 + 3600 - 900);
 }
 
+/// The successor finds the series of `a`, whose stale markers were lost, or those of `b`, which were forwarded.
 #[test]
-fn the_series_of_an_alert_without_a_timer_end() {
-    let mut leader = Leader::new("expr: x > 9, for: 1m");
-    leader.evaluate(0, HOLDS);
-    leader.evaluate(10, CLEARED);
+fn a_successor_ends_the_series_of_an_ended_alert_and_no_others() {
+    for rule in ["expr: x > 9, for: 1m", "expr: x > 9"] {
+        for (first, found, wanted) in [(HOLDS, "a", 3), (HOLDS, "b", 0), (CLEARED, "b", 0)] {
+            let mut leader = Leader::new(rule);
+            leader.evaluate(0, first);
+            leader.evaluate(10, CLEARED);
 
-    leader.story.source.set_for_state("a", 0);
-    leader.fail_over(20);
-    let ends = leader.story.source.log.lines().filter(|line| line.starts_with("20000 record"));
-    assert_eq!(ends.filter(|line| line.ends_with("NaN")).count(), 2);
+            leader.story.source.set_for_state(found, 0);
+            leader.story.source.log.clear();
+            leader.fail_over(20);
+            leader.evaluate(21, CLEARED);
+            let ends = leader.story.source.log.lines().filter(|line| line.ends_with("NaN"));
+            assert_eq!(ends.count(), wanted, "{rule}: {first}, {found}");
+        }
+    }
 }
 
 /// A leader of 0.1.2 writes only the series.
@@ -218,7 +225,8 @@ fn nothing_is_written_while_nothing_is_pending_and_little_while_nothing_changes(
     let mut leader = Leader::new("expr: x > 9, for: 1h");
     leader.fail_over(0);
     leader.evaluate(0, CLEARED);
-    assert!(leader.records.is_empty());
+    assert_eq!(leader.records.len(), 1, "the mark");
+    assert_eq!(leader.save(Vec::new(), 3600), 0);
 
     leader.evaluate(10, HOLDS);
     let before = leader.story.state.clone();

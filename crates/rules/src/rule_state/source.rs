@@ -62,6 +62,12 @@ pub trait RuleDataSource {
         &[]
     }
 
+    /// Returns the recent times after which senders had a backlog, as far as they may concern the present rule.
+    #[doc(hidden)]
+    fn pauses(&mut self) -> Vec<DataOutage> {
+        Vec::new()
+    }
+
     /// Returns the scopes of the limited writers, whose series hold back only their own alerts.
     #[doc(hidden)]
     fn series_owners(&mut self) -> SeriesOwners {

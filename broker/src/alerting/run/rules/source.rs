@@ -67,6 +67,8 @@ pub(super) struct BrokerDataSource<'a> {
     retired: Option<HashSet<String>>,
     reported_lost: Option<HashSet<String>>,
     outages: Option<Vec<DataOutage>>,
+    /// Set if a query of the present rule has lacked samples that agents still have.
+    late_notice: Option<&'static str>,
     /// Whose series the queries keep apart. Only those of the default rules do.
     pub(super) query_owners: SeriesOwners,
     /// The rules that were in force when the round was handed out.
@@ -94,6 +96,7 @@ impl<'a> BrokerDataSource<'a> {
             retired: None,
             reported_lost: None,
             outages: None,
+            late_notice: None,
             query_owners: SeriesOwners::default(),
             rule_set: None,
         }
@@ -131,7 +134,7 @@ impl<'a> BrokerDataSource<'a> {
     }
 
     fn evaluate(
-        &self,
+        &mut self,
         expression: &str,
         at_ms: i64,
         left_ms: u64,
@@ -139,14 +142,20 @@ impl<'a> BrokerDataSource<'a> {
         self.environment.queries.run(self.caller, |query| {
             let deadline = query.deadline.within(left_ms);
             let engine = query.engine.clone().with_owners(self.query_owners.clone());
-            if let Some(standing) = self.standing.and_then(|all| all.get(expression)) {
-                return engine.standing(standing, at_ms, query.limits, deadline);
-            }
+            let answer = if let Some(standing) = self.standing.and_then(|all| all.get(expression)) {
+                engine.standing(standing, at_ms, query.limits, deadline)?
+            } else {
+                // A host's stale markers are dated a millisecond before the `up` that explains them.
+                let at_ms = at_ms + i64::from(expression == "up");
+                let output = engine.instant(expression, at_ms, query.limits, deadline)?;
+                StandingAnswer { output, warnings: engine.store().warnings() }
+            };
 
-            // A host's stale markers are dated a millisecond before the `up` that explains them.
-            let at_ms = at_ms + i64::from(expression == "up");
-            let output = engine.instant(expression, at_ms, query.limits, deadline)?;
-            Ok(StandingAnswer { output, warnings: engine.store().warnings() })
+            // `up` is about all hosts, and not about those that the rule reads.
+            if expression != "up" {
+                self.late_notice = self.late_notice.or_else(|| engine.store().late_notice());
+            }
+            Ok(answer)
         })
     }
 }
@@ -253,11 +262,22 @@ impl RuleDataSource for BrokerDataSource<'_> {
         self.outages.get_or_insert_with(|| self.environment.observe_outages())
     }
 
+    fn pauses(&mut self) -> Vec<DataOutage> {
+        let mut pauses = self.environment.health.pauses().recent(monotonic());
+        pauses.extend(self.late_notice.map(|notice| DataOutage {
+            reason: notice.to_owned(),
+            length_ms: 0,
+            ended_ago_ms: 0,
+        }));
+        pauses
+    }
+
     fn series_owners(&mut self) -> SeriesOwners {
         self.environment.owners(&self.environment.namespace_scopes)
     }
 
     fn finish_rule(&mut self) {
+        self.late_notice = None;
         let now = monotonic();
         self.rule_durations.push(now - std::mem::replace(&mut self.rule_started_at, now));
     }

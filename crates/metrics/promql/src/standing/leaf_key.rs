@@ -53,6 +53,8 @@ pub(super) enum SeriesOutcome {
 pub(super) struct LeafReading {
     pub(super) list: Arc<SeriesList>,
     pub(super) outcomes: Arc<[SeriesOutcome]>,
+    /// Whether it lacks samples that agents still have.
+    pub(super) is_late: bool,
 }
 
 /// What has to be kept for a leaf. Leaves with equal keys share it.

@@ -50,6 +50,9 @@ impl StandingRound<'_> {
         }
         let Some(local) = self.read_local(&key, moment, evaluation)? else { return Ok(None) };
         readings.push(local);
+        if readings.iter().any(|reading| reading.is_late) {
+            store.note_lateness();
+        }
 
         // The lists may have series without samples, so an ordinary query decides whether there are too many.
         let series: usize = readings.iter().map(|reading| reading.outcomes.len()).sum();

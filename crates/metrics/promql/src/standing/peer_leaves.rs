@@ -42,6 +42,9 @@ struct LeafQuestion {
 struct AnswerHead {
     store: Option<u64>,
     labels: Option<Vec<Vec<(String, String)>>>,
+    /// Brokers up to 0.1.2 do not say.
+    #[serde(default)]
+    is_late: bool,
 }
 
 /// An answer whose list has not been looked up yet.
@@ -88,7 +91,8 @@ impl StandingRound<'_> {
             // The pool holds lists weakly, so without this the labels would travel again next round.
             self.pin(&list);
             usable_count += usize::from(list.labels.len() == outcomes.len());
-            found.readings.push(LeafReading { list, outcomes: outcomes.into() });
+            let is_late = head.is_late;
+            found.readings.push(LeafReading { list, outcomes: outcomes.into(), is_late });
             found.stores.extend(head.store);
             None
         };
@@ -130,7 +134,8 @@ pub(crate) fn answer_peer(
     };
     let pairs = |labels: &SeriesLabels| labels.iter().map(|(a, b)| (a.into(), b.into())).collect();
     let labels = wants_labels.then(|| reading.list.labels.iter().map(pairs).collect());
-    let answer = encode(&AnswerHead { store: store.redis_store_id(), labels }, &reading);
+    let head = AnswerHead { store: store.redis_store_id(), labels, is_late: reading.is_late };
+    let answer = encode(&head, &reading);
     if answer.len() <= ANSWER_BYTES_MAX { answer } else { Vec::new() }
 }
 

@@ -25,6 +25,8 @@ pub(super) struct LeafTracker {
     admitted: Option<(Arc<SeriesList>, MemoryLease)>,
     /// The selection's count of writes when the round was read. `None` unless all of it was.
     write_count: Option<u64>,
+    /// Whether agents still had samples of the round when it was read.
+    is_late: bool,
     /// The leaves of this round, since many rules have one in common.
     computed: Vec<ComputedLeaf>,
 }
@@ -48,6 +50,7 @@ impl LeafTracker {
             selection: FollowedSelection::new(&key.matchers).ok()?,
             admitted: None,
             write_count: None,
+            is_late: false,
             computed: Vec::new(),
         })
     }
@@ -71,6 +74,8 @@ impl LeafTracker {
             let range =
                 TimeRange { start_ms: key.version().first_ms(end_ms - self.range_ms), end_ms };
 
+            // This comes before the reading, so that samples which arrive in between cause a notice too many.
+            self.is_late = evaluation.store.has_late_hosts(&key.matchers, range)?;
             if self.select(range, pool, evaluation).is_none() || !self.update(range, evaluation)? {
                 // What is kept is too large or lacks samples, so the next round starts afresh.
                 self.admitted = None;
@@ -87,7 +92,7 @@ impl LeafTracker {
             Some(known) => Arc::clone(&known.outcomes),
             None => self.compute(key, moment)?,
         };
-        Ok(Some(LeafReading { list, outcomes }))
+        Ok(Some(LeafReading { list, outcomes, is_late: self.is_late }))
     }
 
     /// Brings all sources up to date. Returns `false` if some samples could not be read.

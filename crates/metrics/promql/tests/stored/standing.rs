@@ -3,7 +3,9 @@
 use super::standing_world::TwoStores;
 use std::sync::atomic::Ordering::Relaxed;
 use strobe_promql::{Deadline, PromQlVersion, QueryError, QueryLimits, QueryOutput, StandingQuery};
+use strobe_store::AwaitedHost;
 use strobe_test_support::few_or_all;
+use strobe_wire::ids::HostId;
 
 struct TestRule {
     text: String,
@@ -121,6 +123,34 @@ fn segments_of_a_broker_that_left_are_read() {
 
     world.hand_over();
     assert_eq!(compare(&world, &rule, world.now_ms, &QueryLimits::usual()), 4);
+}
+
+/// The second rule shares the first one's reading, which the host's return has not changed.
+#[test]
+fn a_late_host_of_either_broker_is_noticed_by_every_rule_of_the_round() {
+    for host in [1, 2] {
+        let mut world = TwoStores::new("late", 1);
+        world.run_for(60);
+        let store = if host == 1 { world.engine.store() } else { world.peer.engine.store() };
+        let rules = ["rate(counter[1m]) > 0", "rate(counter[1m]) > 1", "rate(pushed[1m])"];
+        let rules = rules.map(|text| rule(text, 15));
+        let is_noticed = |rule: &TestRule, after_s: i64| {
+            let (engine, at_ms) = (world.engine.for_query(), world.now_ms + after_s * 1000);
+            engine.standing(&rule.query, at_ms, &QueryLimits::usual(), Deadline::never()).unwrap();
+            engine.store().late_notice().is_some()
+        };
+
+        let due_ms = world.now_ms + 6_000;
+        let awaited = AwaitedHost { host: HostId(host), due_ms, silence_ms: 4_000 };
+        store.set_awaited_hosts([awaited].into_iter());
+        assert!(is_noticed(&rules[0], 10));
+        assert!(!is_noticed(&rules[2], 10));
+
+        store.set_awaited_hosts(std::iter::empty());
+        assert!(is_noticed(&rules[1], 10));
+        assert!(!is_noticed(&rules[1], 25));
+        assert_eq!(world.peer.selections.load(Relaxed), 0);
+    }
 }
 
 #[test]

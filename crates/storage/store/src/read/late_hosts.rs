@@ -1,15 +1,15 @@
 //! Tells a query that it lacks samples which their hosts still have.
 //!
 //! After an outage of a broker, `up` keeps its last value until each agent has had time to return, and an agent that has
-//! returned sends its spool last. Meanwhile an answer about such a host has a notice, which does not hold up rules.
+//! returned sends its spool last. Meanwhile an answer about such a host has a notice. Unlike a warning, it holds up a rule only briefly.
 
 use super::finder::SeriesFinder;
 use super::matching::CompiledMatcher;
-use crate::continuity::AwaitedHost;
+use crate::continuity::{AwaitedHost, LateHosts};
 use crate::notices::LATE_NOTICE;
 use crate::write::head::{SeriesSource, SourceState};
 use crate::write::stale_markers::LOOKBACK_MS;
-use crate::{Store, TimeRange};
+use crate::{LabelMatcher, Store, StoreError, TimeRange};
 use std::sync::Arc;
 use strobe_wire::ids::HostId;
 use strobe_wire::sync::lock;
@@ -40,17 +40,49 @@ impl Store {
         }
     }
 
-    /// Adds a notice if one of these sources has matching series, whose samples within `range` are still to come.
-    pub(super) fn warn_of_late_hosts(
+    /// Returns the notice if this handle's query has it, from this broker or another.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn late_notice(&self) -> Option<&'static str> {
+        self.notices().iter().any(|text| text.contains(LATE_NOTICE)).then_some(LATE_NOTICE)
+    }
+
+    /// Adds the notice to this handle's query.
+    #[doc(hidden)]
+    pub fn note_lateness(&self) {
+        self.note(LATE_NOTICE.to_owned());
+    }
+
+    /// Returns whether [`Self::select`] would add the notice, for a reader that keeps its selection.
+    ///
+    /// # Errors
+    /// A pattern is invalid.
+    #[doc(hidden)]
+    pub fn has_late_hosts(
+        &self,
+        matchers: &[LabelMatcher],
+        range: TimeRange,
+    ) -> Result<bool, StoreError> {
+        let LateHosts { awaited, replays_began_ms } = &self.shared.late_hosts;
+        if lock(awaited).is_empty() && lock(replays_began_ms).is_empty() {
+            return Ok(false);
+        }
+
+        let compiled = matchers.iter().map(CompiledMatcher::new).collect::<Result<Vec<_>, _>>()?;
+        Ok(self.is_any_late(&self.places_for(&compiled, range).sources, &compiled, range))
+    }
+
+    /// Returns whether one of these sources has matching series, whose samples within `range` are still to come.
+    pub(super) fn is_any_late(
         &self,
         sources: &[Arc<SeriesSource>],
         matchers: &[CompiledMatcher],
         range: TimeRange,
-    ) {
+    ) -> bool {
         let awaited = Arc::clone(&lock(&self.shared.late_hosts.awaited));
         let replays = Arc::clone(&lock(&self.shared.late_hosts.replays_began_ms));
         if awaited.is_empty() && replays.is_empty() {
-            return;
+            return false;
         }
 
         for source in sources {
@@ -75,9 +107,10 @@ impl Store {
                 finder.find_and_count(vec![Arc::clone(source)]).is_ok_and(|found| !found.is_empty())
             };
             if (is_late || is_replaying) && has_matches() {
-                return self.note(LATE_NOTICE.to_owned());
+                return true;
             }
         }
+        false
     }
 }
 

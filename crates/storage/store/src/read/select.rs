@@ -54,7 +54,9 @@ impl Store {
 
         let selected_at = Revision::next();
         let places = self.places_for(&compiled, range);
-        self.warn_of_late_hosts(&places.sources, &compiled, range);
+        if self.is_any_late(&places.sources, &compiled, range) {
+            self.note_lateness();
+        }
 
         // Everything is counted first, so that too wide a selection is refused before its lists are built.
         let find = |sources: &[Arc<SeriesSource>]| -> Result<FoundSources<'_>, StoreError> {
