@@ -1,5 +1,7 @@
 //! Alerts around a short pause of the broker, over real queries. The judge is a broker that never pauses.
 
+#![expect(clippy::single_range_in_vec_init, reason = "a course has lists of time ranges")]
+
 use super::{
     DataOutage, QueryAnswer, RecordedSample, RuleDataSource, RuleGroupState, RuleSettings,
 };
@@ -128,7 +130,7 @@ fn a_pause_causes_no_notification_that_the_samples_do_not() {
 #[test]
 fn pauses_that_keep_coming_delay_a_notification_by_90_s_at_most() {
     let pauses = Vec::from_iter((0..SECONDS).step_by(10).map(|start| start..start + 4));
-    let course = Course { faults: Vec::from_iter([0..140]), pauses, return_s: 1 };
+    let course = Course { faults: vec![0..140], pauses, return_s: 1 };
     for rule in ["expr: 'rate(c[16s]) > 0.5', for: 20s", "expr: 'rate(c[16s]) > 0.5'"] {
         let changes = |firing: Vec<bool>| {
             Vec::from_iter((1..firing.len()).filter(|at| firing[*at] != firing[at - 1]))
@@ -144,8 +146,8 @@ fn pauses_that_keep_coming_delay_a_notification_by_90_s_at_most() {
 
 #[test]
 fn a_rule_on_the_newest_sample_is_not_delayed_once_that_has_come() {
-    let pauses = Vec::from_iter([50..58]);
-    let course = Course { faults: Vec::from_iter([30..66]), pauses, return_s: 2 };
+    let pauses = vec![50..58];
+    let course = Course { faults: vec![30..66], pauses, return_s: 2 };
     let rule = "expr: 'g > 0', for: 32s";
     assert_eq!(course.firing(rule), course.without_pauses().firing(rule));
 }

@@ -4,9 +4,11 @@ use crate::alerts::receiver::{ReceivedMessage, WebhookReceiver, WebhookReply};
 use crate::alerts::reload::firing;
 use crate::alerts::support::{AlertingSetup, TestStrobe, routing_to};
 use crate::copies::site::are_settled;
+use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use strobe_tests::wait;
+use strobe_tests::{pause, wait};
+use strobe_wire::schema::Labels;
 
 #[test]
 fn a_successor_repeats_only_what_was_under_way_and_a_lost_quorum_is_told() {
@@ -71,6 +73,31 @@ fn every_pending_alert_keeps_its_timer_when_the_leader_is_killed() {
     let successor = &all[(leader + 1) % 3];
     let first = successor.http.json("/api/v1/alerts");
     assert_eq!(slow_timers(&first), before);
+}
+
+/// The range is empty afterwards, and the sender has yet to repeat what it could not deliver.
+#[test]
+fn a_short_pause_of_the_broker_resolves_no_alert() {
+    let hook = WebhookReceiver::start();
+    let rules = "groups:\n- name: g\n  interval: 200ms\n  rules:\n  \
+                 - {alert: Beating, expr: 'count_over_time(beat[5s]) > 0'}\n";
+    let setup = AlertingSetup { rules, routing: &routing_to(&hook.url()), args: &[] };
+    let strobe = TestStrobe::start("short-pause", setup);
+    let beat = || strobe.http.write(&[Labels::of(&[("__name__", "beat")])], 1.0);
+    wait("the alert fires", || {
+        beat();
+        hook.messages("/ops").iter().any(|message| message.fires("Beating"))
+    });
+
+    strobe.broker.signal(Signal::SIGSTOP);
+    pause(6_000);
+    strobe.broker.signal(Signal::SIGCONT);
+    let is_waiting = |page: &Value| page.to_string().contains("samples may be late");
+    strobe.http.wait_for("/api/strobe/v1/alerts", is_waiting);
+
+    beat();
+    pass_a_message(&strobe, &hook, "Last");
+    assert_told_once(&hook, "Beating");
 }
 
 #[test]

@@ -281,7 +281,7 @@ fn an_answer_says_that_it_lacks_what_an_agent_still_has() {
         let query = store.for_query();
         let range = TimeRange::new(T0 + from_s * 1000, T0 + to_s * 1000);
         query.select(&[matcher("__name__", MatchOp::Equal, metric)], range, &LIMITS).unwrap();
-        assert_eq!(query.warnings(), [""; 0], "rules go on");
+        assert_eq!(query.warnings(), [""; 0], "the answer is not partial");
         !query.notices().is_empty()
     };
 
