@@ -41,6 +41,7 @@ use crate::system::clock::monotonic;
 use crate::system::threads::lock;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Duration;
 
 /// What this feature's routes and threads work with.
 #[derive(Debug)]
@@ -109,7 +110,8 @@ impl OperationServices {
         let downtime_ms = downtime_ms(&config.dir);
         lock(&alerting.rules.outages).note_start(downtime_ms, !is_full);
         if downtime_ms > 0 {
-            parts.health.pauses().note_restart(monotonic());
+            let downtime = Duration::from_millis(downtime_ms.unsigned_abs());
+            parts.health.pauses().note_restart(downtime, monotonic());
         }
 
         let health = Arc::new(HealthService {

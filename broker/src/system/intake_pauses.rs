@@ -42,17 +42,16 @@ impl IntakePauses {
         history.stored_at = Some(now);
     }
 
-    /// The downtime is known only to a minute, so it is left out. A long one is an outage.
-    pub(crate) fn note_restart(&self, now: Instant) {
-        let pause = EndedPause { reason: RESTARTED, length: Duration::ZERO, ended_at: now };
-        lock(&self.0).remember(pause);
+    /// `downtime` may be too long by a minute.
+    pub(crate) fn note_restart(&self, downtime: Duration, now: Instant) {
+        lock(&self.0).remember(EndedPause { reason: RESTARTED, length: downtime, ended_at: now });
     }
 
     pub(crate) fn follow_down_members(&self, down_members: &[u64], now: Instant) {
         let mut history = lock(&self.0);
         if history.down_members != down_members {
             down_members.clone_into(&mut history.down_members);
-            history.remember(EndedPause { reason: MOVED, length: Duration::ZERO, ended_at: now });
+            history.remember(EndedPause { reason: MOVED, length: HANDOVER, ended_at: now });
         }
     }
 
@@ -92,6 +91,8 @@ const RESTARTED: &str = "samples may be late, because the broker has restarted";
 const MOVED: &str = "samples may be late, because a broker has failed or returned";
 /// Samples are that late in ordinary operation too. A host counts as down after 4 s.
 const PAUSE_MIN: Duration = Duration::from_secs(3);
+/// About how long it takes until another broker has the hosts and the scrape targets of a failed one.
+const HANDOVER: Duration = Duration::from_secs(10);
 const REMEMBERED_MAX: usize = 16;
 
 #[cfg(test)]
@@ -133,8 +134,8 @@ mod tests {
 
         pauses.follow_down_members(&[2], at(1));
         pauses.follow_down_members(&[2], at(5));
-        assert_eq!(recent_s(&pauses, at(6)), [[0, 5]]);
+        assert_eq!(recent_s(&pauses, at(6)), [[10, 5]]);
         pauses.follow_down_members(&[], at(50));
-        assert_eq!(recent_s(&pauses, at(52)), [[0, 2]]);
+        assert_eq!(recent_s(&pauses, at(52)), [[10, 2]]);
     }
 }

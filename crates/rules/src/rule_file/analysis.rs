@@ -28,6 +28,8 @@ pub(crate) struct ExpressionFacts {
     pub(crate) tests_absence: bool,
     /// Whether a comparison can come true because a number has become smaller.
     pub(crate) tests_for_less: bool,
+    /// Whether it has `time()`, so that it can come true because a sample has become old.
+    pub(crate) reads_clock: bool,
     /// `None` if the expression has no filter, so that its series come and go only with its condition.
     pub(crate) presence_query: Option<String>,
 }
@@ -69,6 +71,7 @@ impl ExpressionFacts {
             }
             Expr::Call(it) => {
                 self.tests_absence |= it.func.name.starts_with("absent");
+                self.reads_clock |= it.func.name == "time";
                 it.args.args.iter().for_each(|argument| self.visit(argument, outer_range));
             }
             Expr::Binary(it) => {

@@ -21,11 +21,11 @@ impl DataOutage {
 
     /// Returns whether the result of `rule` may be wrong because of this outage.
     pub(super) fn concerns(&self, rule: &RuleDefinition) -> bool {
-        self.wait_ms(rule, RESUME_MS).is_some_and(|wait_ms| self.ended_ago_ms < wait_ms)
+        self.range_wait_ms(rule).is_some_and(|range_ms| self.ended_ago_ms < RESUME_MS + range_ms)
     }
 
-    /// Returns for how long after its end it concerns `rule`, if the senders take `resume_ms` to catch up.
-    pub(super) fn wait_ms(&self, rule: &RuleDefinition, resume_ms: i64) -> Option<i64> {
+    /// Returns for how long the ranges of `rule` show this outage, or `None` if the rule reads nothing that is stored.
+    pub(super) fn range_wait_ms(&self, rule: &RuleDefinition) -> Option<i64> {
         let reads_stored_data = |facts: &&ExpressionFacts| {
             rule.is_logql()
                 || facts.reads_any_metric
@@ -38,7 +38,7 @@ impl DataOutage {
             let is_negligible = self.length_ms.saturating_mul(NEGLIGIBLE_SHARE) < window_ms;
             if is_negligible { 0 } else { window_ms }
         };
-        Some(resume_ms + rule.all_facts().filter(reads_stored_data).map(range_wait_ms).max()?)
+        rule.all_facts().filter(reads_stored_data).map(range_wait_ms).max()
     }
 }
 

@@ -1,16 +1,18 @@
 //! Decides what it means that a series has left a rule's result, or has entered it, when data may be missing.
 //!
 //! For a rule in Prometheus' format, only an answer that is known to be incomplete counts: a partial one, one from an
-//! [outage](super::data_outage), and those just after a restart or a [pause](late_samples). The questions are asked only when an alert begins or ends, and each at most once for a rule and round.
+//! [outage](super::data_outage), and those just after a restart or a [pause](super::late_samples). The questions are asked only when an alert begins or ends, and each at most once for a rule and round.
 
-mod late_samples;
+mod pause_waits;
 mod sample_age;
 
 use super::active_alert::{ActiveAlert, AlertProvenance, BACKLOG_MS, DoubtCause, ENDED_SERIES_MS};
 use super::end_evidence::{EndEvidence, EndState};
+use super::late_samples::LateSampleSearch;
 use super::round::{EvaluationRound, INSTANCE, SourceLiveness, UP, labels_agree};
 use super::source::RecordedSample;
 use crate::rule_file::{AlertHolding, RuleDefinition};
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use strobe_promql::{SeriesLabels, SeriesOwner, SeriesOwners};
 
@@ -18,11 +20,13 @@ use strobe_promql::{SeriesLabels, SeriesOwner, SeriesOwners};
 pub(super) struct EvidenceGatherer<'a> {
     rule: &'a RuleDefinition,
     gap: Option<&'a DataGap>,
-    /// The series of the rule's answer without their name, if it is partial.
+    /// The series of the rule's answer without their name.
     answered: &'a HashSet<SeriesLabels>,
     answers: HashMap<String, Result<SeriesIndex, String>>,
     inputs: Option<RecordedInputs>,
     end: EndEvidence,
+    /// Made when it is first needed.
+    late: OnceCell<Option<LateSampleSearch<'a>>>,
 }
 
 /// What the recording rules that a rule reads do with their data.
@@ -71,7 +75,15 @@ impl<'a> EvidenceGatherer<'a> {
         answered: &'a HashSet<SeriesLabels>,
     ) -> Self {
         let end = EndEvidence::default();
-        Self { rule, gap, answered, answers: HashMap::new(), inputs: None, end }
+        Self {
+            rule,
+            gap,
+            answered,
+            answers: HashMap::new(),
+            inputs: None,
+            end,
+            late: OnceCell::new(),
+        }
     }
 
     /// Returns why an alert that is due to fire must wait, if it may be only an effect of missing data.

@@ -19,10 +19,13 @@ struct Course {
     pauses: Vec<Range<i64>>,
     /// How long the host takes to deliver again after a pause.
     return_s: i64,
+    /// Whether the broker scrapes the host, so that the samples of a pause are never taken.
+    is_scraped: bool,
 }
 
 struct PausingSource {
     engine: QueryEngine,
+    stored: SeriesOverlay,
     pauses: Vec<DataOutage>,
 }
 
@@ -33,7 +36,10 @@ impl RuleDataSource for PausingSource {
         QueryAnswer::from_output(output.unwrap())
     }
 
-    fn record(&mut self, _: Vec<RecordedSample>, _: i64) -> Result<(), String> {
+    fn record(&mut self, samples: Vec<RecordedSample>, at_ms: i64) -> Result<(), String> {
+        for RecordedSample { labels, value } in samples {
+            self.stored.insert(labels, [Sample { at_ms, value }]);
+        }
         Ok(())
     }
 
@@ -48,8 +54,10 @@ impl Course {
         let (stored, mut options) = (SeriesOverlay::hiding_store(), ReadOptions::default());
         options.overlay = Some(stored.clone());
         let engine = QueryEngine::new(Store::empty()).with_options(options);
-        let mut source = PausingSource { engine, pauses: Vec::new() };
-        let file = file_of(&[&format!("alert: A, {rule}")]);
+        let mut source = PausingSource { engine, stored: stored.clone(), pauses: Vec::new() };
+        let recording = RECORDINGS.into_iter().filter(|_| rule.contains("recorded"));
+        let alerting = format!("alert: A, {rule}");
+        let file = file_of(&Vec::from_iter(recording.chain([alerting.as_str()])));
         let mut group = RuleGroupState::new(file.groups[0].clone(), RuleSettings::default());
 
         let (mut backlog, mut faulty_s, mut firing) = (Vec::new(), 0.0, Vec::new());
@@ -58,7 +66,10 @@ impl Course {
             let gauge = f64::from(self.faults.iter().any(|fault| fault.contains(&second)));
             faulty_s += gauge;
             let values = [("g", gauge), ("c", faulty_s), ("ticks", (second + 30) as f64)];
-            backlog.extend(values.map(|(name, value)| (name, Sample { at_ms, value })));
+            let is_paused = self.pauses.iter().any(|pause| pause.contains(&second));
+            if !(is_paused && self.is_scraped) {
+                backlog.extend(values.map(|(name, value)| (name, Sample { at_ms, value })));
+            }
             if !self.pauses.iter().any(|it| (it.start..it.end + self.return_s).contains(&second)) {
                 for (name, sample) in backlog.drain(..) {
                     let labels = [(NAME, name), ("instance", "a")];
@@ -70,7 +81,7 @@ impl Course {
                 continue;
             }
 
-            if !self.pauses.iter().any(|pause| pause.contains(&second)) {
+            if !is_paused {
                 let past = self.pauses.iter().filter(|pause| pause.end <= second);
                 source.pauses = Vec::from_iter(past.map(|pause| DataOutage {
                     reason: "paused".to_owned(),
@@ -89,18 +100,35 @@ impl Course {
     }
 }
 
-const SECONDS: i64 = 280;
-const RULES: [&str; 9] = [
+const SECONDS: i64 = 300;
+const RECORDINGS: [&str; 2] = [
+    "record: recorded_rate, expr: 'rate(c[16s])', labels: {instance: b}",
+    "record: recorded_sum, expr: 'sum(rate(ticks[20s]))'",
+];
+const RULES: [&str; 11] = [
     "expr: 'rate(c[16s]) > 0.5'",
     "expr: 'rate(c[16s]) > 0.5', for: 20s",
     "expr: 'rate(c[16s]) > 0.5', keep_unknown_for: auto",
-    "expr: 'sum(rate(ticks[20s])) < 0.8'",
+    "expr: 'sum(rate(ticks[20s])) < 0.7'",
     "expr: 'absent_over_time(g[10s])'",
     "expr: 'g > 0', for: 55s",
     "expr: 'sum(g) > 0', for: 55s",
     "expr: 'g > 0', keep_firing_for: 15s",
-    "expr: 'time() - timestamp(g) > 6', for: 2s",
+    "expr: 'time() - timestamp(g) > 6'",
+    "expr: 'recorded_rate > 0.5'",
+    "expr: 'recorded_sum < 0.7'",
 ];
+
+impl Course {
+    fn new(faults: Vec<Range<i64>>, pauses: Vec<Range<i64>>) -> Self {
+        Self { faults, pauses, return_s: 2, is_scraped: false }
+    }
+}
+
+/// Returns the seconds at which an alert fires or resolves.
+fn changes(firing: &[bool]) -> Vec<usize> {
+    Vec::from_iter((1..firing.len()).filter(|at| firing[*at] != firing[at - 1]))
+}
 
 #[test]
 fn a_pause_causes_no_notification_that_the_samples_do_not() {
@@ -108,16 +136,16 @@ fn a_pause_causes_no_notification_that_the_samples_do_not() {
     let faults = [vec![0..190], vec![], vec![0..52], vec![0..42, 52..190]];
     for rule in RULES {
         for faults in &faults {
-            let steady = Course { faults: faults.clone(), pauses: Vec::new(), return_s: 0 };
-            let wanted = steady.firing(rule);
+            let wanted = Course::new(faults.clone(), Vec::new()).firing(rule);
             for pauses in [vec![50..54], vec![50..58], vec![50..95], vec![50..58, 66..100]] {
-                for return_s in [0, 2, 7] {
-                    let course = Course { pauses: pauses.clone(), return_s, ..steady.clone() };
+                for (return_s, is_scraped) in [(0, true), (2, false), (7, false)] {
+                    let course = Course::new(faults.clone(), pauses.clone());
+                    let course = Course { return_s, is_scraped, ..course };
                     let found = course.firing(rule);
-                    for (second, pair) in (1..).zip(found.windows(2)) {
-                        // A change may be late, so the judge has to have been in that state shortly before.
-                        let is_true = wanted[second.max(2) - 2..=second].contains(&pair[1]);
-                        assert!(pair[0] == pair[1] || is_true, "{rule}, {course:?}, {second} s");
+                    for second in changes(&found) {
+                        // Samples may be a few seconds late without being waited for.
+                        let around = &wanted[second.max(2) - 2..second + 3];
+                        assert!(around.contains(&found[second]), "{rule}, {course:?}, {second} s");
                     }
                     assert!(!found[found.len() - 1], "{rule} keeps firing in {course:?}");
                     assert!(!wanted[185] || found[185], "{rule} is not firing in {course:?}");
@@ -127,27 +155,34 @@ fn a_pause_causes_no_notification_that_the_samples_do_not() {
     }
 }
 
+/// A blind wait would join the two bursts, and drop the page about the break between them.
 #[test]
-fn pauses_that_keep_coming_delay_a_notification_by_90_s_at_most() {
-    let pauses = Vec::from_iter((0..SECONDS).step_by(10).map(|start| start..start + 4));
-    let course = Course { faults: vec![0..140], pauses, return_s: 1 };
-    for rule in ["expr: 'rate(c[16s]) > 0.5', for: 20s", "expr: 'rate(c[16s]) > 0.5'"] {
-        let changes = |firing: Vec<bool>| {
-            Vec::from_iter((1..firing.len()).filter(|at| firing[*at] != firing[at - 1]))
-        };
-        let wanted = changes(course.without_pauses().firing(rule));
-        let found = changes(course.firing(rule));
-        assert_eq!(found.len(), 2, "{rule}: {found:?}");
-        for (wanted_s, found_s) in wanted.into_iter().zip(found) {
-            assert!((wanted_s..=wanted_s + 90).contains(&found_s), "{rule}: {found_s} s");
-        }
+fn once_the_backlog_has_come_a_pause_changes_nothing() {
+    for rule in [
+        "expr: 'rate(c[16s]) > 0.5', for: 30s",
+        "expr: 'sum(rate(c[16s])) > 0.5', for: 10s",
+        "expr: 'rate(c[16s]) < 0.5'",
+        "expr: 'recorded_rate < 0.5'",
+        "expr: 'g > 0', for: 21s",
+    ] {
+        let course = Course::new(vec![30..52, 77..99], vec![40..44]);
+        assert_eq!(changes(&course.firing(rule)), changes(&course.without_pauses().firing(rule)));
     }
 }
 
 #[test]
-fn a_rule_on_the_newest_sample_is_not_delayed_once_that_has_come() {
-    let pauses = vec![50..58];
-    let course = Course { faults: vec![30..66], pauses, return_s: 2 };
-    let rule = "expr: 'g > 0', for: 32s";
-    assert_eq!(course.firing(rule), course.without_pauses().firing(rule));
+fn pauses_that_keep_coming_delay_a_notification_and_do_not_prevent_it() {
+    let pauses = Vec::from_iter((30..SECONDS).step_by(21).map(|start| start..start + 7));
+    for (return_s, is_scraped) in [(2, false), (0, true)] {
+        let course = Course { return_s, is_scraped, ..Course::new(vec![40..150], pauses.clone()) };
+        for rule in ["expr: 'rate(c[16s]) > 0.2', for: 20s", "expr: 'recorded_rate > 0.2'"] {
+            let wanted = changes(&course.without_pauses().firing(rule));
+            let found = changes(&course.firing(rule));
+            assert_eq!(found.len(), 2, "{rule}, {course:?}: {found:?}");
+            for (wanted_s, found_s) in wanted.into_iter().zip(found) {
+                let allowed = wanted_s - 2..=wanted_s + if is_scraped { 90 } else { 20 };
+                assert!(allowed.contains(&found_s), "{rule}, {course:?}: {found_s} s");
+            }
+        }
+    }
 }

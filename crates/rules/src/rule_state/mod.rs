@@ -27,8 +27,10 @@ mod evidence;
 mod group;
 #[cfg(test)]
 mod late_sample_tests;
+mod late_samples;
 #[cfg(test)]
 mod partial_data_tests;
+mod recording;
 mod restore;
 #[cfg(test)]
 mod restore_tests;

@@ -29,6 +29,8 @@ pub struct RuleState {
     pub(super) written: Arc<BTreeSet<SeriesLabels>>,
     /// When the alerts were last recorded; `None` if their states have changed since.
     pub(super) written_ms: Option<i64>,
+    /// Since when a recording rule has withheld samples after a pause.
+    pub(super) withheld_since_ms: Option<i64>,
 }
 
 impl RuleState {
@@ -42,6 +44,7 @@ impl RuleState {
             gap: None,
             written,
             written_ms: None,
+            withheld_since_ms: None,
         }
     }
 
@@ -91,13 +94,12 @@ impl RuleState {
     pub(super) fn evaluate(&mut self, round: &mut EvaluationRound<'_>) -> Vec<RecordedSample> {
         let result = self.query(round);
         if self.definition.kind == RuleKind::Recording {
-            let samples = result.and_then(|samples| self.rename(samples, round));
+            let samples = result.and_then(|samples| self.record_result(samples, round));
             self.last_error = samples.as_ref().err().cloned();
-            return samples.map_or_else(|_| Vec::new(), |samples| self.with_stale_markers(samples));
+            return samples.unwrap_or_default();
         }
 
-        let partial = result.iter().flatten().filter(|_| self.gap.is_some());
-        let answered = partial.map(|sample| sample.labels.without_name()).collect();
+        let answered = result.iter().flatten().map(|sample| sample.labels.without_name()).collect();
         let holding = result.and_then(|samples| self.expand(samples, round));
         self.last_error = holding.as_ref().err().cloned();
         // A failed rule moves its alerts on too, so that they are marked as unknown.
@@ -123,27 +125,6 @@ impl RuleState {
             .partial_reason
             .map(|why| DataGap { since_ms, reason: format!("the data is partial: {why}") });
         Ok(answer.samples)
-    }
-
-    /// Gives the result of a recording rule its name and labels.
-    fn rename(
-        &self,
-        mut samples: Vec<RecordedSample>,
-        round: &EvaluationRound<'_>,
-    ) -> Result<Vec<RecordedSample>, String> {
-        check_count(samples.len(), RECORDED_SERIES_MAX, round)?;
-        for sample in &mut samples {
-            sample.labels.set(NAME, self.definition.name.clone());
-            for (name, value) in &self.definition.labels.0 {
-                sample.labels.set(name, value.clone());
-            }
-        }
-
-        let mut seen = BTreeSet::new();
-        match samples.iter().find(|sample| !seen.insert(&sample.labels)) {
-            Some(twice) => Err(same_labels(&twice.labels)),
-            None => Ok(samples),
-        }
     }
 
     /// Makes an alert of each series for which the condition holds.
@@ -384,7 +365,10 @@ impl RuleState {
         }
     }
 
-    fn with_stale_markers(&mut self, mut samples: Vec<RecordedSample>) -> Vec<RecordedSample> {
+    pub(super) fn with_stale_markers(
+        &mut self,
+        mut samples: Vec<RecordedSample>,
+    ) -> Vec<RecordedSample> {
         // Nearly always the series are the same as last time, and their labels need not be copied.
         let is_same = samples.len() == self.written.len()
             && samples.iter().all(|it| self.written.contains(&it.labels));
@@ -448,7 +432,11 @@ fn cut_to_shares(
     cut.iter().map(|sample| owners.owner_of(&sample.labels)).collect()
 }
 
-fn check_count(count: usize, count_max: usize, round: &EvaluationRound<'_>) -> Result<(), String> {
+pub(super) fn check_count(
+    count: usize,
+    count_max: usize,
+    round: &EvaluationRound<'_>,
+) -> Result<(), String> {
     if 0 < round.limit && round.limit < count {
         return Err(format!("{count} series exceed the group's limit of {}", round.limit));
     }
@@ -460,13 +448,12 @@ fn check_count(count: usize, count_max: usize, round: &EvaluationRound<'_>) -> R
     Ok(())
 }
 
-fn same_labels(labels: &SeriesLabels) -> String {
+pub(super) fn same_labels(labels: &SeriesLabels) -> String {
     format!("two result series have the same labels {labels}; keep a label that distinguishes them")
 }
 
 /// The annotation that says why an alert has ended, if not because its condition has.
 pub(super) const RESOLUTION: &str = "resolution";
 const ALERTS_PER_RULE_MAX: usize = 50_000;
-const RECORDED_SERIES_MAX: usize = 200_000;
 /// How often `ALERTS` is written while no alert changes its state.
 const REWRITE_MS: i64 = 10_000;

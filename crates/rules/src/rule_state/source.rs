@@ -62,10 +62,16 @@ pub trait RuleDataSource {
         &[]
     }
 
-    /// Returns the recent times after which senders had a backlog, as far as they may concern the present rule.
+    /// Returns the recent times after which senders had a backlog.
     #[doc(hidden)]
     fn pauses(&mut self) -> Vec<DataOutage> {
         Vec::new()
+    }
+
+    /// Returns the reason if a query of the present rule has lacked samples that some agent still has.
+    #[doc(hidden)]
+    fn late_notice(&mut self) -> Option<&'static str> {
+        None
     }
 
     /// Returns the scopes of the limited writers, whose series hold back only their own alerts.

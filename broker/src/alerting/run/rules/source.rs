@@ -263,13 +263,11 @@ impl RuleDataSource for BrokerDataSource<'_> {
     }
 
     fn pauses(&mut self) -> Vec<DataOutage> {
-        let mut pauses = self.environment.health.pauses().recent(monotonic());
-        pauses.extend(self.late_notice.map(|notice| DataOutage {
-            reason: notice.to_owned(),
-            length_ms: 0,
-            ended_ago_ms: 0,
-        }));
-        pauses
+        self.environment.health.pauses().recent(monotonic())
+    }
+
+    fn late_notice(&mut self) -> Option<&'static str> {
+        self.late_notice
     }
 
     fn series_owners(&mut self) -> SeriesOwners {

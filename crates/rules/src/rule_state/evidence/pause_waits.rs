@@ -1,0 +1,63 @@
+//! Decides which alerts wait after a pause, from what the [search](crate::rule_state::late_samples) finds.
+
+use super::EvidenceGatherer;
+use crate::rule_state::active_alert::ActiveAlert;
+use crate::rule_state::late_samples::LateSampleSearch;
+use crate::rule_state::round::EvaluationRound;
+
+impl EvidenceGatherer<'_> {
+    /// Returns why an alert may be missing from the result only because of a pause.
+    pub(in crate::rule_state) fn pause_that_may_hide(
+        &mut self,
+        alert: &ActiveAlert,
+        round: &mut EvaluationRound<'_>,
+    ) -> Option<String> {
+        // Without a range a series keeps its last value, so only the return of a cleared fault can be unseen.
+        let has_range = self.rule.all_facts().any(|facts| facts.window_ms > 0);
+        let is_about_to_end = alert
+            .cleared_ms
+            .is_some_and(|at_ms| round.now_ms - at_ms >= self.rule.keep_firing_for_ms);
+
+        // A timer that restarts makes a page late, but one that is kept through a real break makes it false.
+        let is_firing = alert.fired_ms.is_some();
+        if !has_range && !is_about_to_end || !is_firing && self.rule.is_logql() {
+            return None;
+        }
+        self.pause_reason(alert, is_firing, round)
+    }
+
+    /// Returns why an alert that is due may be in the result only because of a pause.
+    pub(super) fn pause_that_may_raise(
+        &mut self,
+        alert: &ActiveAlert,
+        may_be_an_effect: bool,
+        round: &mut EvaluationRound<'_>,
+    ) -> Option<String> {
+        // Otherwise the samples that are there prove the condition, and a wait could lose a short event.
+        let may_have_ended = self.rule.for_ms > 0 && !self.rule.is_logql();
+        if !may_be_an_effect && !may_have_ended && !self.rule.facts.reads_clock {
+            return None;
+        }
+        self.pause_reason(alert, may_be_an_effect, round)
+    }
+
+    fn pause_reason(
+        &mut self,
+        alert: &ActiveAlert,
+        needs_whole_range: bool,
+        round: &mut EvaluationRound<'_>,
+    ) -> Option<String> {
+        self.late.get_or_init(|| LateSampleSearch::new(self.rule, round));
+        let search = self.late.get_mut()?.as_mut()?;
+        if alert.unknown_for_ms(round.now_ms) >= search.wait_ms_max() {
+            return None;
+        }
+
+        // The repeated query comes last, so that it sees all that the others have seen.
+        let series = alert.series.without_name();
+        search
+            .behind_reason(&series, round)
+            .or_else(|| needs_whole_range.then(|| search.sparse_reason(&series, round))?)
+            .or_else(|| search.change_reason(&series, self.answered.contains(&series), round))
+    }
+}

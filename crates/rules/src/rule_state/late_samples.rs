@@ -1,0 +1,191 @@
+//! Finds the series of a rule's result that a [pause](super::RuleDataSource::pauses) may have made wrong.
+//!
+//! After a pause an answer looks complete, but its inputs may be in one of two states:
+//!
+//! | state | cause | looked for |
+//! |---|---|---|
+//! | *behind*: no sample since the pause | the sender still has them | for [`BACKLOG_MS`] |
+//! | *sparse*: the range has fewer samples than before | a scrape or a rule was missed, or a spool is on its way | until the range has passed |
+//!
+//! A result whose inputs are in neither state is trusted at once, since a blind wait would join two short faults and
+//! drop a real one. The inputs are the series of the rule's first selector. Each query is asked at most once a round.
+
+use super::active_alert::BACKLOG_MS;
+use super::data_outage::DataOutage;
+use super::round::{EvaluationRound, INSTANCE, labels_agree};
+use super::source::RecordedSample;
+use crate::rule_file::RuleDefinition;
+use std::cell::OnceCell;
+use std::collections::{HashMap, HashSet};
+use strobe_promql::SeriesLabels;
+
+/// Answers for one rule in one round.
+pub(super) struct LateSampleSearch<'a> {
+    rule: &'a RuleDefinition,
+    /// The latest pause, if senders may still be catching up after it.
+    backlog: Option<DataOutage>,
+    /// Whether all senders may have a backlog, and not only some late agent.
+    pub(super) follows_pause: bool,
+    /// The longest pause that is a noticeable share of the rule's range.
+    hole: Option<DataOutage>,
+    behind: Option<InputSeries>,
+    sparse: Option<InputSeries>,
+    repeated: OnceCell<Option<HashSet<SeriesLabels>>>,
+}
+
+#[derive(Default)]
+struct InputSeries {
+    by_instance: HashMap<String, Vec<SeriesLabels>>,
+}
+
+impl<'a> LateSampleSearch<'a> {
+    /// Returns `None` if no pause concerns the rule.
+    pub(super) fn new(rule: &'a RuleDefinition, round: &mut EvaluationRound<'_>) -> Option<Self> {
+        if round.ignores_missing_data() {
+            return None;
+        }
+
+        let pauses = round.source.pauses();
+        let follows_pause = pauses.iter().any(|pause| pause.ended_ago_ms < BACKLOG_MS);
+        let late_agent = round.source.late_notice().map(|notice| DataOutage {
+            reason: notice.to_owned(),
+            length_ms: BACKLOG_MS,
+            ended_ago_ms: 0,
+        });
+
+        let (mut backlogs, mut holes) = (Vec::new(), Vec::new());
+        for pause in pauses.into_iter().chain(late_agent) {
+            let Some(range_ms) = pause.range_wait_ms(rule) else { continue };
+            if range_ms > 0 && pause.ended_ago_ms < BACKLOG_MS + range_ms {
+                holes.push(pause.clone());
+            }
+            if pause.ended_ago_ms < BACKLOG_MS {
+                backlogs.push(pause);
+            }
+        }
+        let backlog = backlogs.into_iter().min_by_key(|pause| pause.ended_ago_ms);
+        let hole = holes.into_iter().max_by_key(|pause| pause.length_ms);
+        let is_concerned = backlog.is_some() || hole.is_some();
+        is_concerned.then_some(Self {
+            rule,
+            backlog,
+            follows_pause,
+            hole,
+            behind: None,
+            sparse: None,
+            repeated: OnceCell::new(),
+        })
+    }
+
+    /// Returns how long anything may wait, however many pauses follow each other.
+    pub(super) fn wait_ms_max(&self) -> i64 {
+        self.rule.facts.window_ms.saturating_add(WAIT_MS_MAX / 2).min(WAIT_MS_MAX)
+    }
+
+    pub(super) fn awaits_backlog(&self) -> bool {
+        self.backlog.is_some() && !self.rule.is_logql()
+    }
+
+    /// Returns whether a pause is a noticeable share of the rule's range.
+    pub(super) fn concerns_range(&self) -> bool {
+        self.hole.is_some()
+    }
+
+    /// Returns the reason if an input of `series` is behind. Log lines give no such sign, so they always count.
+    pub(super) fn behind_reason(
+        &mut self,
+        series: &SeriesLabels,
+        round: &mut EvaluationRound<'_>,
+    ) -> Option<String> {
+        let pause = self.backlog.as_ref()?;
+        if self.rule.is_logql() {
+            return Some(pause.reason.clone());
+        }
+
+        let selector = self.rule.facts.first_selector.as_ref()?;
+        let behind = self.behind.get_or_insert_with(|| {
+            // With a `query_offset`, the query's time may lie before the pause's end.
+            let due_ms = (round.now_ms - pause.ended_ago_ms).min(round.query_ms - USUAL_DELAY_MS);
+            let due_s = due_ms as f64 / 1000.0;
+            InputSeries::read(&format!("timestamp({selector}) < {due_s}"), round)
+        });
+        behind.feeds(series, round).then(|| pause.reason.clone())
+    }
+
+    /// Returns the reason if an input of `series` is sparse.
+    pub(super) fn sparse_reason(
+        &mut self,
+        series: &SeriesLabels,
+        round: &mut EvaluationRound<'_>,
+    ) -> Option<String> {
+        let pause = self.hole.as_ref().filter(|_| !self.rule.is_logql())?;
+        let selector = self.rule.facts.first_selector.as_ref()?;
+        let range_ms = self.rule.all_facts().map(|facts| facts.window_ms).max()?;
+        let sparse = self.sparse.get_or_insert_with(|| {
+            // The fullest of several earlier ranges is the measure, since another pause may have thinned one.
+            let step_ms = range_ms.max(BACKLOG_MS);
+            let past_ms = pause.ended_ago_ms + pause.length_ms.min(PAST_MS) + step_ms + PAST_MS;
+            let count = format!("count_over_time({selector}[{range_ms}ms])");
+            let usual = format!("max_over_time({count}[{past_ms}ms:{step_ms}ms])");
+            // The count varies by one with the jitter of the samples' times.
+            InputSeries::read(&format!("{usual} unless {count} + 1 >= 0.9 * {usual}"), round)
+        });
+        sparse.feeds(series, round).then(|| pause.reason.clone())
+    }
+
+    /// Returns the reason if a backlog has arrived since the rule's own query, and changes whether `series` is in it.
+    pub(super) fn change_reason(
+        &self,
+        series: &SeriesLabels,
+        was_in_result: bool,
+        round: &mut EvaluationRound<'_>,
+    ) -> Option<String> {
+        let reason = self.backlog.as_ref().filter(|_| !self.rule.is_logql())?.reason.clone();
+        let repeated = self.repeated.get_or_init(|| {
+            let samples = repeat_query(self.rule, round)?;
+            Some(samples.iter().map(|sample| sample.labels.without_name()).collect())
+        });
+        (repeated.as_ref()?.contains(series) != was_in_result).then_some(reason)
+    }
+}
+
+impl InputSeries {
+    /// If the query fails, the rule follows its result as Prometheus would.
+    fn read(query: &str, round: &mut EvaluationRound<'_>) -> Self {
+        let mut inputs = Self::default();
+        for RecordedSample { labels, .. } in round.query(query).unwrap_or_default().samples {
+            inputs.by_instance.entry(labels.value(INSTANCE).to_owned()).or_default().push(labels);
+        }
+        inputs
+    }
+
+    /// Returns whether one of these may have a share in `result`.
+    fn feeds(&self, result: &SeriesLabels, round: &EvaluationRound<'_>) -> bool {
+        let instance = result.value(INSTANCE);
+        let of_host = self.by_instance.get(instance).filter(|_| !instance.is_empty());
+        let of_all = instance.is_empty().then(|| self.by_instance.values());
+        let candidates = of_host.into_iter().chain(of_all.into_iter().flatten()).flatten();
+        candidates.enumerate().any(|(index, input)| {
+            index == COMPARED_MAX
+                || labels_agree(result, input) && round.owners.may_decide(input, result)
+        })
+    }
+}
+
+/// Evaluates the rule's query anew. Under its own text, the source may answer from what it has read in this round.
+pub(super) fn repeat_query(
+    rule: &RuleDefinition,
+    round: &mut EvaluationRound<'_>,
+) -> Option<Vec<RecordedSample>> {
+    // The line break ends a comment.
+    round.query(&format!("({}\n)", rule.query())).ok().map(|answer| answer.samples)
+}
+
+/// Well within a query's look-back, so that a withheld series does not vanish.
+pub(super) const WAIT_MS_MAX: i64 = 120_000;
+/// Samples are that late in ordinary operation too.
+const USUAL_DELAY_MS: i64 = 4_000;
+/// How far before a pause the usual number of samples is looked for.
+const PAST_MS: i64 = 120_000;
+/// With more late inputs than this, every result counts as concerned.
+const COMPARED_MAX: usize = 1_000;
