@@ -21,6 +21,7 @@ struct Course {
     return_s: i64,
     /// Whether the broker scrapes the host, so that the samples of a pause are never taken.
     is_scraped: bool,
+    interval_s: i64,
 }
 
 struct PausingSource {
@@ -67,7 +68,9 @@ impl Course {
             faulty_s += gauge;
             let values = [("g", gauge), ("c", faulty_s), ("ticks", (second + 30) as f64)];
             let is_paused = self.pauses.iter().any(|pause| pause.contains(&second));
-            if !(is_paused && self.is_scraped) {
+            // A scrape that is overdue is made at once.
+            let is_overdue = self.is_scraped && self.pauses.iter().any(|it| it.end == second);
+            if !(is_paused && self.is_scraped) && (second % self.interval_s == 0 || is_overdue) {
                 backlog.extend(values.map(|(name, value)| (name, Sample { at_ms, value })));
             }
             if !self.pauses.iter().any(|it| (it.start..it.end + self.return_s).contains(&second)) {
@@ -101,7 +104,8 @@ impl Course {
 }
 
 const SECONDS: i64 = 300;
-const RECORDINGS: [&str; 2] = [
+const RECORDINGS: [&str; 3] = [
+    "record: recorded_minute, expr: 'rate(c[1m])'",
     "record: recorded_rate, expr: 'rate(c[16s])', labels: {instance: b}",
     "record: recorded_sum, expr: 'sum(rate(ticks[20s]))'",
 ];
@@ -121,7 +125,7 @@ const RULES: [&str; 11] = [
 
 impl Course {
     fn new(faults: Vec<Range<i64>>, pauses: Vec<Range<i64>>) -> Self {
-        Self { faults, pauses, return_s: 2, is_scraped: false }
+        Self { faults, pauses, return_s: 2, is_scraped: false, interval_s: 1 }
     }
 }
 
@@ -151,6 +155,18 @@ fn a_pause_causes_no_notification_that_the_samples_do_not() {
                     assert!(!wanted[185] || found[185], "{rule} is not firing in {course:?}");
                 }
             }
+        }
+    }
+}
+
+/// A range then has only four samples, and the overdue scrape makes up for one that was missed.
+#[test]
+fn missed_scrapes_at_the_usual_interval_resolve_nothing() {
+    for rule in ["expr: 'rate(c[1m]) > 0.8'", "expr: 'recorded_minute > 0.8'"] {
+        for (start, length) in (76..91).step_by(2).flat_map(|at| [(at, 20), (at, 45), (at, 58)]) {
+            let course = Course::new(vec![0..SECONDS], vec![start..start + length]);
+            let course = Course { return_s: 0, is_scraped: true, interval_s: 15, ..course };
+            assert_eq!(changes(&course.firing(rule)).len(), 1, "{rule}, {course:?}");
         }
     }
 }

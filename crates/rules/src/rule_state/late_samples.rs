@@ -26,6 +26,7 @@ pub(super) struct LateSampleSearch<'a> {
     backlog: Option<DataOutage>,
     /// Whether all senders may have a backlog, and not only some late agent.
     pub(super) follows_pause: bool,
+    has_pause_in_range: bool,
     /// The longest pause that is a noticeable share of the rule's range.
     hole: Option<DataOutage>,
     behind: Option<InputSeries>,
@@ -47,6 +48,8 @@ impl<'a> LateSampleSearch<'a> {
 
         let pauses = round.source.pauses();
         let follows_pause = pauses.iter().any(|pause| pause.ended_ago_ms < BACKLOG_MS);
+        let has_pause_in_range =
+            pauses.iter().any(|pause| pause.ended_ago_ms < rule.facts.window_ms);
         let late_agent = round.source.late_notice().map(|notice| DataOutage {
             reason: notice.to_owned(),
             length_ms: BACKLOG_MS,
@@ -70,6 +73,7 @@ impl<'a> LateSampleSearch<'a> {
             rule,
             backlog,
             follows_pause,
+            has_pause_in_range,
             hole,
             behind: None,
             sparse: None,
@@ -123,12 +127,14 @@ impl<'a> LateSampleSearch<'a> {
         let range_ms = self.rule.all_facts().map(|facts| facts.window_ms).max()?;
         let sparse = self.sparse.get_or_insert_with(|| {
             // The fullest of several earlier ranges is the measure, since another pause may have thinned one.
-            let step_ms = range_ms.max(BACKLOG_MS);
+            let step_ms = (range_ms / 4).max(STEP_MS_MIN);
             let past_ms = pause.ended_ago_ms + pause.length_ms.min(PAST_MS) + step_ms + PAST_MS;
             let count = format!("count_over_time({selector}[{range_ms}ms])");
             let usual = format!("max_over_time({count}[{past_ms}ms:{step_ms}ms])");
-            // The count varies by one with the jitter of the samples' times.
-            InputSeries::read(&format!("{usual} unless {count} + 1 >= 0.9 * {usual}"), round)
+
+            // A count can vary by one in ordinary operation. After a pause, that one may be a missed scrape.
+            let slack = u8::from(!self.has_pause_in_range);
+            InputSeries::read(&format!("{usual} unless {count} + {slack} >= 0.9 * {usual}"), round)
         });
         sparse.feeds(series, round).then(|| pause.reason.clone())
     }
@@ -187,5 +193,6 @@ pub(super) const WAIT_MS_MAX: i64 = 120_000;
 const USUAL_DELAY_MS: i64 = 4_000;
 /// How far before a pause the usual number of samples is looked for.
 const PAST_MS: i64 = 120_000;
+const STEP_MS_MIN: i64 = 5_000;
 /// With more late inputs than this, every result counts as concerned.
 const COMPARED_MAX: usize = 1_000;
