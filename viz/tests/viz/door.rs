@@ -281,10 +281,16 @@ fn a_client_that_hangs_up_ends_its_query() {
     let mut stream = door.connect();
     stream.write_all(b"GET /api/v1/query/slow HTTP/1.1\r\nHost: localhost\r\n\r\n").unwrap();
     drop(stream);
-    // The one worker may take this request before the slow one, or refuse it meanwhile.
-    let next = b"GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n";
-    let is_counted = |_| door.ask(next).contains("strobe_viz_requests_abandoned_total 1\n");
-    assert!((0..1000).any(is_counted), "{}", door.ask(next));
+
+    // The one worker may take this request before the slow one, or refuse it meanwhile. Unlike `ask`, it keeps its
+    // sending half open, or it might count as abandoned too.
+    let metrics = || {
+        let mut stream = door.connect();
+        let request = b"GET /metrics HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
+        stream.write_all(request).and_then(|()| std::io::read_to_string(stream)).unwrap_or_default()
+    };
+    let is_counted = |_| metrics().contains("strobe_viz_requests_abandoned_total 1\n");
+    assert!((0..1000).any(is_counted), "{}", metrics());
 }
 
 #[test]
