@@ -92,7 +92,7 @@ const MOVED: &str = "samples may be late, because a broker has failed or returne
 /// Samples are that late in ordinary operation too. A host counts as down after 4 s.
 const PAUSE_MIN: Duration = Duration::from_secs(3);
 /// About how long it takes until another broker has the hosts and the scrape targets of a failed one.
-const HANDOVER: Duration = Duration::from_secs(10);
+const HANDOVER: Duration = Duration::from_secs(20);
 const REMEMBERED_MAX: usize = 16;
 
 #[cfg(test)]
@@ -134,8 +134,8 @@ mod tests {
 
         pauses.follow_down_members(&[2], at(1));
         pauses.follow_down_members(&[2], at(5));
-        assert_eq!(recent_s(&pauses, at(6)), [[10, 5]]);
+        assert_eq!(recent_s(&pauses, at(6)), [[20, 5]]);
         pauses.follow_down_members(&[], at(50));
-        assert_eq!(recent_s(&pauses, at(52)), [[10, 2]]);
+        assert_eq!(recent_s(&pauses, at(52)), [[20, 2]]);
     }
 }

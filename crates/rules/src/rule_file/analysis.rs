@@ -28,8 +28,10 @@ pub(crate) struct ExpressionFacts {
     pub(crate) tests_absence: bool,
     /// Whether a comparison can come true because a number has become smaller.
     pub(crate) tests_for_less: bool,
-    /// Whether it has `time()`, so that it can come true because a sample has become old.
-    pub(crate) reads_clock: bool,
+    /// Whether missing samples can make its value larger, as that of `time() - x` or `1 - rate(x[1m])`.
+    pub(crate) grows_on_missing_data: bool,
+    /// The labels that `label_replace` and `label_join` set.
+    pub(crate) rewritten_labels: Vec<String>,
     /// `None` if the expression has no filter, so that its series come and go only with its condition.
     pub(crate) presence_query: Option<String>,
 }
@@ -71,7 +73,12 @@ impl ExpressionFacts {
             }
             Expr::Call(it) => {
                 self.tests_absence |= it.func.name.starts_with("absent");
-                self.reads_clock |= it.func.name == "time";
+                self.grows_on_missing_data |= it.func.name == "time";
+                if ["label_replace", "label_join"].contains(&it.func.name)
+                    && let Some(Expr::StringLiteral(name)) = it.args.args.get(1).map(Box::as_ref)
+                {
+                    self.rewritten_labels.push(name.val.clone());
+                }
                 it.args.args.iter().for_each(|argument| self.visit(argument, outer_range));
             }
             Expr::Binary(it) => {
@@ -79,6 +86,7 @@ impl ExpressionFacts {
                     matches!(it.op.id(), tokens::T_GTR | tokens::T_GTE) && is_scalar(&it.rhs);
                 self.tests_for_less |= it.op.is_comparison_operator() && !tests_for_more;
                 self.tests_absence |= it.op.id() == tokens::T_LUNLESS;
+                self.grows_on_missing_data |= it.op.id() == tokens::T_SUB && is_scalar(&it.lhs);
                 self.visit(&it.lhs, outer_range);
                 self.visit(&it.rhs, outer_range);
             }

@@ -56,7 +56,8 @@ impl Course {
         options.overlay = Some(stored.clone());
         let engine = QueryEngine::new(Store::empty()).with_options(options);
         let mut source = PausingSource { engine, stored: stored.clone(), pauses: Vec::new() };
-        let recording = RECORDINGS.into_iter().filter(|_| rule.contains("recorded"));
+        let is_read = |text: &&str| rule.contains(text.split([' ', ',']).nth(1).unwrap());
+        let recording = RECORDINGS.into_iter().filter(is_read);
         let alerting = format!("alert: A, {rule}");
         let file = file_of(&Vec::from_iter(recording.chain([alerting.as_str()])));
         let mut group = RuleGroupState::new(file.groups[0].clone(), RuleSettings::default());
@@ -104,12 +105,21 @@ impl Course {
 }
 
 const SECONDS: i64 = 300;
-const RECORDINGS: [&str; 3] = [
+const RECORDINGS: [&str; 7] = [
+    "record: recorded_events, expr: 'increase(c[1m])'",
+    "record: recorded_gauge, expr: g",
+    "record: recorded_age, expr: 'time() - timestamp(g)'",
+    "record: recorded_idle, expr: '1 - rate(ticks[20s])'",
     "record: recorded_minute, expr: 'rate(c[1m])'",
     "record: recorded_rate, expr: 'rate(c[16s])', labels: {instance: b}",
     "record: recorded_sum, expr: 'sum(rate(ticks[20s]))'",
 ];
-const RULES: [&str; 11] = [
+const RULES: [&str; 16] = [
+    "expr: 'recorded_gauge > 0', for: 55s",
+    "expr: 'recorded_age > 6'",
+    "expr: 'recorded_idle > 0.3'",
+    "expr: '1 - rate(ticks[20s]) > 0.3'",
+    "expr: \"label_replace(rate(c[16s]), 'instance', 'b', '', '') > 0.5\"",
     "expr: 'rate(c[16s]) > 0.5'",
     "expr: 'rate(c[16s]) > 0.5', for: 20s",
     "expr: 'rate(c[16s]) > 0.5', keep_unknown_for: auto",
@@ -171,6 +181,16 @@ fn missed_scrapes_at_the_usual_interval_resolve_nothing() {
     }
 }
 
+/// The event is in the range for no longer than the hole is.
+#[test]
+fn a_recording_rule_does_not_withhold_an_event_from_around_a_pause() {
+    for event in [88, 95, 112] {
+        let course = Course::new(vec![event..event + 1], vec![89..110]);
+        let course = Course { return_s: 0, is_scraped: true, interval_s: 15, ..course };
+        assert_eq!(changes(&course.firing("expr: 'recorded_events > 0'")).len(), 2, "{course:?}");
+    }
+}
+
 /// A blind wait would join the two bursts, and drop the page about the break between them.
 #[test]
 fn once_the_backlog_has_come_a_pause_changes_nothing() {
@@ -201,4 +221,29 @@ fn pauses_that_keep_coming_delay_a_notification_and_do_not_prevent_it() {
             }
         }
     }
+}
+
+/// The successor has never written the series, since its input ends while it is withheld.
+#[test]
+fn a_withheld_series_ends_with_its_input_after_a_restart() {
+    let (stored, mut options) = (SeriesOverlay::hiding_store(), ReadOptions::default());
+    options.overlay = Some(stored.clone());
+    let engine = QueryEngine::new(Store::empty()).with_options(options);
+    let mut source = PausingSource { engine, stored: stored.clone(), pauses: Vec::new() };
+    let file = file_of(&["record: recorded_gauge, expr: g"]);
+    let start = || RuleGroupState::new(file.groups[0].clone(), RuleSettings::default());
+    let write = |second: i64, value| {
+        let labels = SeriesLabels::from_pairs([(NAME.to_owned(), "g".to_owned())]);
+        stored.insert(labels, [Sample { at_ms: START_MS + second * 1000, value }]);
+    };
+    write(0, 1.0);
+    start().evaluate(START_MS, &mut source);
+
+    let mut successor = start();
+    let reason = "restarted".to_owned();
+    source.pauses = vec![DataOutage { reason, length_ms: 10_000, ended_ago_ms: 0 }];
+    successor.evaluate(START_MS + 10_000, &mut source);
+    write(11, f64::from_bits(strobe_wire::schema::STALE));
+    successor.evaluate(START_MS + 12_000, &mut source);
+    assert_eq!(source.query("recorded_gauge", START_MS + 13_000).unwrap().samples, []);
 }

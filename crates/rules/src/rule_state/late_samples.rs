@@ -26,6 +26,7 @@ pub(super) struct LateSampleSearch<'a> {
     backlog: Option<DataOutage>,
     /// Whether all senders may have a backlog, and not only some late agent.
     pub(super) follows_pause: bool,
+    /// Whether the range includes a pause, in which scrapes may have been missed.
     has_pause_in_range: bool,
     /// The longest pause that is a noticeable share of the rule's range.
     hole: Option<DataOutage>,
@@ -113,7 +114,9 @@ impl<'a> LateSampleSearch<'a> {
             let due_s = due_ms as f64 / 1000.0;
             InputSeries::read(&format!("timestamp({selector}) < {due_s}"), round)
         });
-        behind.feeds(series, round).then(|| pause.reason.clone())
+        behind
+            .feeds(&series.without(&self.rule.facts.rewritten_labels), round)
+            .then(|| pause.reason.clone())
     }
 
     /// Returns the reason if an input of `series` is sparse.
@@ -134,9 +137,13 @@ impl<'a> LateSampleSearch<'a> {
 
             // A count can vary by one in ordinary operation. After a pause, that one may be a missed scrape.
             let slack = u8::from(!self.has_pause_in_range);
-            InputSeries::read(&format!("{usual} unless {count} + {slack} >= 0.9 * {usual}"), round)
+            // A series that has a stale marker has really ended.
+            let thinned = format!("{usual} unless {count} + {slack} >= 0.9 * {usual}");
+            InputSeries::read(&format!("({thinned}) and {selector}"), round)
         });
-        sparse.feeds(series, round).then(|| pause.reason.clone())
+        sparse
+            .feeds(&series.without(&self.rule.facts.rewritten_labels), round)
+            .then(|| pause.reason.clone())
     }
 
     /// Returns the reason if a backlog has arrived since the rule's own query, and changes whether `series` is in it.

@@ -4,9 +4,18 @@ use super::late_samples::{LateSampleSearch, WAIT_MS_MAX, repeat_query};
 use super::round::EvaluationRound;
 use super::rule::{RuleState, check_count, same_labels};
 use super::source::RecordedSample;
-use std::collections::BTreeSet;
+use crate::rule_file::RuleDefinition;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::ops::Range;
 use std::sync::Arc;
 use strobe_promql::{NAME, SeriesLabels};
+
+/// What a pause has done to the inputs of a series.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum InputDoubt {
+    Behind,
+    Sparse,
+}
 
 impl RuleState {
     /// Returns the samples and the stale markers for a result.
@@ -21,15 +30,14 @@ impl RuleState {
             return Ok(self.with_stale_markers(samples));
         }
 
-        // A withheld series gets no stale marker either, so that its readers see its last value.
-        let continued = Vec::from_iter(withheld.intersection(&self.written).cloned());
+        // A withheld series gets its stale marker only after the wait, even if only a predecessor has written it.
         Arc::make_mut(&mut self.written).retain(|series| !withheld.contains(series));
         let samples = self.with_stale_markers(samples);
-        Arc::make_mut(&mut self.written).extend(continued);
+        Arc::make_mut(&mut self.written).extend(withheld);
         Ok(samples)
     }
 
-    /// Removes the samples whose range a pause has thinned. Returns their series, and those that it may have emptied.
+    /// Removes the samples that a pause may explain. Returns their series, and those that it may have removed.
     fn withhold_after_pause(
         &mut self,
         samples: &mut Vec<RecordedSample>,
@@ -37,31 +45,28 @@ impl RuleState {
     ) -> Result<BTreeSet<SeriesLabels>, String> {
         let rule = &*self.definition;
         let since_ms = self.withheld_since_ms.take().unwrap_or(round.now_ms);
-        let search = LateSampleSearch::new(rule, round);
-        let Some(mut search) = search.filter(LateSampleSearch::concerns_range) else {
+        let Some(mut search) = LateSampleSearch::new(rule, round) else {
             return Ok(BTreeSet::new());
         };
 
         // A longer range would still be sparse when the wait ends, and the gap would be all that is gained.
-        let can_outwait_range = rule.facts.window_ms <= WAIT_MS_MAX;
+        let may_be_sparse = search.concerns_range() && rule.facts.window_ms <= WAIT_MS_MAX;
         // A series that is seldom sampled looks behind too, and must not get gaps from another host's lateness.
-        let may_be_behind = search.follows_pause;
-        if !can_outwait_range && !may_be_behind {
+        let may_be_behind =
+            search.follows_pause && (search.concerns_range() || rule.facts.window_ms == 0);
+        if !may_be_sparse && !may_be_behind {
             return Ok(BTreeSet::new());
         }
 
         let own_names = Vec::from_iter(rule.labels.0.keys().cloned());
-        let mut is_doubtful = |series: &&SeriesLabels| {
-            let series = series.without(&own_names);
-            may_be_behind && search.behind_reason(&series, round).is_some()
-                || can_outwait_range && search.sparse_reason(&series, round).is_some()
-        };
-        let all = samples.iter().map(|sample| &sample.labels).chain(self.written.iter());
-        let withheld = BTreeSet::from_iter(all.filter(&mut is_doubtful).cloned());
-
-        self.withheld_since_ms = (!withheld.is_empty()).then_some(since_ms);
-        if !(0..search.wait_ms_max()).contains(&(round.now_ms - since_ms)) {
-            return Ok(BTreeSet::new());
+        let mut doubts = BTreeMap::new();
+        for series in samples.iter().map(|sample| &sample.labels).chain(self.written.iter()) {
+            let inputs = series.without(&own_names);
+            if may_be_behind && search.behind_reason(&inputs, round).is_some() {
+                doubts.insert(series.clone(), InputDoubt::Behind);
+            } else if may_be_sparse && search.sparse_reason(&inputs, round).is_some() {
+                doubts.insert(series.clone(), InputDoubt::Sparse);
+            }
         }
 
         // A backlog may have arrived between the rule's query and the search.
@@ -70,8 +75,24 @@ impl RuleState {
         {
             *samples = self.rename(result, round)?;
         }
-        samples.retain(|sample| !withheld.contains(&sample.labels));
-        Ok(withheld)
+
+        // If the last values cannot be read, every sample is stored.
+        let last_values = if doubts.is_empty() { HashMap::new() } else { last_values(rule, round) };
+        for RecordedSample { labels, value } in samples.iter() {
+            let explains = |doubt: &InputDoubt| {
+                last_values.get(labels).is_some_and(|last| doubt.may_explain(rule, *last..*value))
+            };
+            if !doubts.get(labels).is_some_and(explains) {
+                doubts.remove(labels);
+            }
+        }
+
+        self.withheld_since_ms = (!doubts.is_empty()).then_some(since_ms);
+        if !(0..search.wait_ms_max()).contains(&(round.now_ms - since_ms)) {
+            return Ok(BTreeSet::new());
+        }
+        samples.retain(|sample| !doubts.contains_key(&sample.labels));
+        Ok(doubts.into_keys().collect())
     }
 
     /// Gives the result of a recording rule its name and labels.
@@ -96,4 +117,29 @@ impl RuleState {
     }
 }
 
+impl InputDoubt {
+    /// Returns whether it may be the cause of a change. Any other change is news, which a wait could lose.
+    fn may_explain(self, rule: &RuleDefinition, change: Range<f64>) -> bool {
+        let growth = change.end - change.start;
+        if growth.abs() <= NOISE_SHARE * change.start.abs() {
+            // Under a new time, an old value would tell its readers that the backlog has come.
+            return self == Self::Behind;
+        }
+        match rule.facts.grows_on_missing_data {
+            true => growth > 0.0,
+            false => growth < 0.0 && rule.facts.window_ms > 0,
+        }
+    }
+}
+
+fn last_values(
+    rule: &RuleDefinition,
+    round: &mut EvaluationRound<'_>,
+) -> HashMap<SeriesLabels, f64> {
+    let answer = round.query(&format!("{{{NAME}={:?}}}", rule.name)).unwrap_or_default();
+    answer.samples.into_iter().map(|sample| (sample.labels, sample.value)).collect()
+}
+
+/// A steady rate varies by this much with the times of its samples.
+const NOISE_SHARE: f64 = 0.01;
 const RECORDED_SERIES_MAX: usize = 200_000;

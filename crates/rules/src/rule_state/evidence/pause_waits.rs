@@ -35,7 +35,8 @@ impl EvidenceGatherer<'_> {
     ) -> Option<String> {
         // Otherwise the samples that are there prove the condition, and a wait could lose a short event.
         let may_have_ended = self.rule.for_ms > 0 && !self.rule.is_logql();
-        if !may_be_an_effect && !may_have_ended && !self.rule.facts.reads_clock {
+        let may_be_an_effect = may_be_an_effect || self.rule.facts.grows_on_missing_data;
+        if !may_be_an_effect && !may_have_ended {
             return None;
         }
         self.pause_reason(alert, may_be_an_effect, round)
