@@ -11,6 +11,7 @@ use strobe_promql::{
     Deadline, NAME, QueryEngine, QueryLimits, ReadOptions, Sample, SeriesLabels, SeriesOverlay,
 };
 use strobe_store::Store;
+use strobe_wire::schema::STALE;
 
 /// A host with a fault during some seconds, and a broker that pauses during others.
 #[derive(Clone, Debug)]
@@ -21,6 +22,8 @@ struct Course {
     return_s: i64,
     /// Whether the broker scrapes the host, so that the samples of a pause are never taken.
     is_scraped: bool,
+    /// Whether the host's agent is stopped with the broker, as in `strobe up`, and ends its series.
+    is_stopped: bool,
     interval_s: i64,
 }
 
@@ -69,12 +72,20 @@ impl Course {
             faulty_s += gauge;
             let values = [("g", gauge), ("c", faulty_s), ("ticks", (second + 30) as f64)];
             let is_paused = self.pauses.iter().any(|pause| pause.contains(&second));
+            if self.is_stopped && self.pauses.iter().any(|pause| pause.start == second) {
+                let marker = Sample { at_ms, value: f64::from_bits(STALE) };
+                backlog.extend(values.map(|(name, _)| (name, marker)));
+            }
+            let is_away =
+                self.pauses.iter().any(|it| (it.start..it.end + self.return_s).contains(&second));
+            let is_unsampled = if self.is_stopped { is_away } else { is_paused && self.is_scraped };
+
             // A scrape that is overdue is made at once.
             let is_overdue = self.is_scraped && self.pauses.iter().any(|it| it.end == second);
-            if !(is_paused && self.is_scraped) && (second % self.interval_s == 0 || is_overdue) {
+            if !is_unsampled && (second % self.interval_s == 0 || is_overdue) {
                 backlog.extend(values.map(|(name, value)| (name, Sample { at_ms, value })));
             }
-            if !self.pauses.iter().any(|it| (it.start..it.end + self.return_s).contains(&second)) {
+            if !is_away || self.is_stopped {
                 for (name, sample) in backlog.drain(..) {
                     let labels = [(NAME, name), ("instance", "a")];
                     let labels = labels.map(|(name, value)| (name.to_owned(), value.to_owned()));
@@ -135,7 +146,7 @@ const RULES: [&str; 16] = [
 
 impl Course {
     fn new(faults: Vec<Range<i64>>, pauses: Vec<Range<i64>>) -> Self {
-        Self { faults, pauses, return_s: 2, is_scraped: false, interval_s: 1 }
+        Self { faults, pauses, return_s: 2, is_scraped: false, is_stopped: false, interval_s: 1 }
     }
 }
 
@@ -178,6 +189,17 @@ fn missed_scrapes_at_the_usual_interval_resolve_nothing() {
             let course = Course { return_s: 0, is_scraped: true, interval_s: 15, ..course };
             assert_eq!(changes(&course.firing(rule)).len(), 1, "{rule}, {course:?}");
         }
+    }
+}
+
+#[test]
+fn series_that_end_with_a_restart_and_return_cause_no_notification() {
+    let course = Course { is_stopped: true, ..Course::new(vec![0..SECONDS], vec![60..70]) };
+    for rule in
+        ["expr: 'rate(c[16s]) > 0.5'", "expr: 'recorded_sum < 0.7'", "expr: 'rate(c[16s]) < 0.5'"]
+    {
+        let wanted = changes(&course.without_pauses().firing(rule));
+        assert_eq!(changes(&course.firing(rule)), wanted, "{rule}");
     }
 }
 
@@ -243,7 +265,7 @@ fn a_withheld_series_ends_with_its_input_after_a_restart() {
     let reason = "restarted".to_owned();
     source.pauses = vec![DataOutage { reason, length_ms: 10_000, ended_ago_ms: 0 }];
     successor.evaluate(START_MS + 10_000, &mut source);
-    write(11, f64::from_bits(strobe_wire::schema::STALE));
+    write(11, f64::from_bits(STALE));
     successor.evaluate(START_MS + 12_000, &mut source);
     assert_eq!(source.query("recorded_gauge", START_MS + 13_000).unwrap().samples, []);
 }

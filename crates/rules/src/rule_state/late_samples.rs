@@ -82,7 +82,7 @@ impl<'a> LateSampleSearch<'a> {
         })
     }
 
-    /// Returns how long anything may wait, however many pauses follow each other.
+    /// Returns how long an alert may wait, however many pauses follow each other.
     pub(super) fn wait_ms_max(&self) -> i64 {
         self.rule.facts.window_ms.saturating_add(WAIT_MS_MAX / 2).min(WAIT_MS_MAX)
     }
@@ -137,9 +137,13 @@ impl<'a> LateSampleSearch<'a> {
 
             // A count can vary by one in ordinary operation. After a pause, that one may be a missed scrape.
             let slack = u8::from(!self.has_pause_in_range);
-            // A series that has a stale marker has really ended.
             let thinned = format!("{usual} unless {count} + {slack} >= 0.9 * {usual}");
-            InputSeries::read(&format!("({thinned}) and {selector}"), round)
+
+            // A series with a stale marker has really ended, unless its agent was restarted with the broker.
+            match self.follows_pause {
+                true => InputSeries::read(&thinned, round),
+                false => InputSeries::read(&format!("({thinned}) and {selector}"), round),
+            }
         });
         sparse
             .feeds(&series.without(&self.rule.facts.rewritten_labels), round)
@@ -194,7 +198,7 @@ pub(super) fn repeat_query(
     round.query(&format!("({}\n)", rule.query())).ok().map(|answer| answer.samples)
 }
 
-/// Well within a query's look-back, so that a withheld series does not vanish.
+/// Twice this is within a query's look-back, so that a withheld series does not vanish.
 pub(super) const WAIT_MS_MAX: i64 = 120_000;
 /// Samples are that late in ordinary operation too.
 const USUAL_DELAY_MS: i64 = 4_000;

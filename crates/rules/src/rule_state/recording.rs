@@ -88,7 +88,9 @@ impl RuleState {
         }
 
         self.withheld_since_ms = (!doubts.is_empty()).then_some(since_ms);
-        if !(0..search.wait_ms_max()).contains(&(round.now_ms - since_ms)) {
+        // The time counts for all series, so it has room for two pauses that are a range apart.
+        let wait_ms_max = search.wait_ms_max().max(2 * rule.facts.window_ms.min(WAIT_MS_MAX));
+        if !(0..wait_ms_max).contains(&(round.now_ms - since_ms)) {
             return Ok(BTreeSet::new());
         }
         samples.retain(|sample| !doubts.contains_key(&sample.labels));
