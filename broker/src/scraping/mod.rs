@@ -17,6 +17,7 @@ mod plan;
 
 mod body;
 pub(crate) mod client;
+mod left_over_series;
 mod services;
 mod slot;
 

@@ -3,6 +3,7 @@
 use super::ScrapeService;
 use super::body::{BodyLimit, TOO_LARGE};
 use super::client::{KeptConnection, OutgoingRequest, ReceivedResponse};
+use super::left_over_series::LeftOverSearch;
 use super::plan::{JobOrigin, PlannedTarget};
 use crate::metrics::scrape_buffer::ScrapedValue;
 use crate::metrics::series_limits::SeriesHash;
@@ -36,6 +37,8 @@ struct ScrapeState {
     page_warning: Option<String>,
     /// The target with the labels that its `up` has, if it has more than can be stored.
     narrowed: Option<ScrapeTarget>,
+    /// The time of the first scrape here, until the series that were lost before it have been ended.
+    first_ms: Option<i64>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -76,6 +79,32 @@ impl TargetSlot {
 
 impl DueScrape {
     pub(super) fn run(&self, service: &ScrapeService, connection: ConnectionUse) {
+        self.scrape(service, connection);
+        if connection != ConnectionUse::Refuse {
+            self.end_left_over_series(service);
+        }
+    }
+
+    /// The state is not locked during the search, so that the next scrape does not wait for it.
+    fn end_left_over_series(&self, service: &ScrapeService) {
+        let is_earlier = |first_ms: &mut i64| *first_ms < self.at_ms;
+        let mut state = lock(&self.planned.slot.state);
+        let Some(first_ms) = state.as_mut().and_then(|it| it.first_ms.take_if(is_earlier)) else {
+            return;
+        };
+        let narrowed = state.as_ref().and_then(|it| it.narrowed.as_ref());
+        let up = narrowed.unwrap_or_else(|| self.planned.target()).report_labels("up");
+        drop(state);
+
+        let search = LeftOverSearch { service, up, first_ms, at_ms: self.at_ms };
+        if !search.end_series()
+            && let Some(state) = lock(&self.planned.slot.state).as_mut()
+        {
+            state.first_ms.get_or_insert(first_ms);
+        }
+    }
+
+    fn scrape(&self, service: &ScrapeService, connection: ConnectionUse) {
         let job = &self.planned.pool.job;
         let label_limit = |count| service.writes.exceeded_label_limit(count);
         let started_at = monotonic();
@@ -92,8 +121,8 @@ impl DueScrape {
         let target = narrowed.as_ref().unwrap_or(target);
 
         let mut state = lock(&self.planned.slot.state);
-        let state =
-            state.get_or_insert_with(|| ScrapeState::new(service, target, narrowed.clone()));
+        let state = state
+            .get_or_insert_with(|| ScrapeState::new(service, target, narrowed.clone(), self.at_ms));
         let response = match own_excess {
             Some(excess) => Err(format!("not scraped: the target has {excess}")),
             None => self.respond(service, state, connection),
@@ -293,6 +322,7 @@ impl ScrapeState {
         service: &ScrapeService,
         target: &ScrapeTarget,
         narrowed: Option<ScrapeTarget>,
+        first_ms: i64,
     ) -> Box<Self> {
         let usual = REPORT_METRICS[..USUAL_REPORT_COUNT].iter();
         service.writes.reserve_series(usual.map(|metric| target.report_labels(metric)));
@@ -303,6 +333,7 @@ impl ScrapeState {
             usual_bytes: 0,
             page_warning: None,
             narrowed,
+            first_ms: Some(first_ms),
         })
     }
 

@@ -245,9 +245,15 @@ fn pauses_that_keep_coming_delay_a_notification_and_do_not_prevent_it() {
     }
 }
 
-/// The successor has never written the series, since its input ends while it is withheld.
+/// The successor has never written the series. Its input ends before the first round, or while it is withheld.
 #[test]
-fn a_withheld_series_ends_with_its_input_after_a_restart() {
+fn a_recorded_series_ends_with_its_input_after_a_restart() {
+    for end_s in [5, 11] {
+        check_end_after_restart(end_s);
+    }
+}
+
+fn check_end_after_restart(end_s: i64) {
     let (stored, mut options) = (SeriesOverlay::hiding_store(), ReadOptions::default());
     options.overlay = Some(stored.clone());
     let engine = QueryEngine::new(Store::empty()).with_options(options);
@@ -261,11 +267,12 @@ fn a_withheld_series_ends_with_its_input_after_a_restart() {
     write(0, 1.0);
     start().evaluate(START_MS, &mut source);
 
+    write(end_s, f64::from_bits(STALE));
+
     let mut successor = start();
     let reason = "restarted".to_owned();
     source.pauses = vec![DataOutage { reason, length_ms: 10_000, ended_ago_ms: 0 }];
     successor.evaluate(START_MS + 10_000, &mut source);
-    write(11, f64::from_bits(STALE));
     successor.evaluate(START_MS + 12_000, &mut source);
-    assert_eq!(source.query("recorded_gauge", START_MS + 13_000).unwrap().samples, []);
+    assert_eq!(source.query("recorded_gauge", START_MS + 13_000).map(|it| it.samples.len()), Ok(0));
 }

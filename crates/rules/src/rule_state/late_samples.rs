@@ -159,7 +159,7 @@ impl<'a> LateSampleSearch<'a> {
     ) -> Option<String> {
         let reason = self.backlog.as_ref().filter(|_| !self.rule.is_logql())?.reason.clone();
         let repeated = self.repeated.get_or_init(|| {
-            let samples = repeat_query(self.rule, round)?;
+            let samples = repeat_query_at(self.rule, round.query_ms, round)?;
             Some(samples.iter().map(|sample| sample.labels.without_name()).collect())
         });
         (repeated.as_ref()?.contains(series) != was_in_result).then_some(reason)
@@ -190,12 +190,13 @@ impl InputSeries {
 }
 
 /// Evaluates the rule's query anew. Under its own text, the source may answer from what it has read in this round.
-pub(super) fn repeat_query(
+pub(super) fn repeat_query_at(
     rule: &RuleDefinition,
+    at_ms: i64,
     round: &mut EvaluationRound<'_>,
 ) -> Option<Vec<RecordedSample>> {
     // The line break ends a comment.
-    round.query(&format!("({}\n)", rule.query())).ok().map(|answer| answer.samples)
+    round.source.query(&format!("({}\n)", rule.query()), at_ms).ok().map(|answer| answer.samples)
 }
 
 /// Twice this is within a query's look-back, so that a withheld series does not vanish.

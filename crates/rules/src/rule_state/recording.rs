@@ -1,6 +1,6 @@
 //! One evaluation of a recording rule: from its query's result to the samples to store.
 
-use super::late_samples::{LateSampleSearch, WAIT_MS_MAX, repeat_query};
+use super::late_samples::{LateSampleSearch, WAIT_MS_MAX, repeat_query_at};
 use super::round::EvaluationRound;
 use super::rule::{RuleState, check_count, same_labels};
 use super::source::RecordedSample;
@@ -8,6 +8,7 @@ use crate::rule_file::RuleDefinition;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 use strobe_promql::{NAME, SeriesLabels};
 
 /// What a pause has done to the inputs of a series.
@@ -25,6 +26,10 @@ impl RuleState {
         round: &mut EvaluationRound<'_>,
     ) -> Result<Vec<RecordedSample>, String> {
         let mut samples = self.rename(result, round)?;
+        if !std::mem::replace(&mut self.has_recorded, true) && self.written.is_empty() {
+            self.written = Arc::new(self.series_of_predecessor(round).unwrap_or_default());
+        }
+
         let withheld = self.withhold_after_pause(&mut samples, round)?;
         if withheld.is_empty() {
             return Ok(self.with_stale_markers(samples));
@@ -35,6 +40,26 @@ impl RuleState {
         let samples = self.with_stale_markers(samples);
         Arc::make_mut(&mut self.written).extend(withheld);
         Ok(samples)
+    }
+
+    /// Returns the series that the rule recorded last before a restart or a failover, for they need their stale markers.
+    /// Other writers may use the same name, so the rule's query is evaluated for that time.
+    fn series_of_predecessor(
+        &self,
+        round: &mut EvaluationRound<'_>,
+    ) -> Option<BTreeSet<SeriesLabels>> {
+        let rule = &*self.definition;
+        if rule.is_logql() || round.source.pauses().is_empty() {
+            return None;
+        }
+
+        let last = round.query(&format!("max(timestamp({}))", selector_of(rule))).ok()?;
+        let last = Duration::try_from_secs_f64(last.samples.first()?.value).ok()?;
+        let last_ms = i64::try_from(last.as_micros().saturating_add(500) / 1000).ok()?;
+        let result = repeat_query_at(rule, last_ms, round)?;
+        let series = self.rename(result, round).ok()?.into_iter().map(|sample| sample.labels);
+        let current = last_values(rule, round);
+        Some(series.filter(|series| current.contains_key(series)).collect())
     }
 
     /// Removes the samples that a pause may explain. Returns their series, and those that it may have removed.
@@ -71,7 +96,7 @@ impl RuleState {
 
         // A backlog may have arrived between the rule's query and the search.
         if search.awaits_backlog()
-            && let Some(result) = repeat_query(rule, round)
+            && let Some(result) = repeat_query_at(rule, round.query_ms, round)
         {
             *samples = self.rename(result, round)?;
         }
@@ -134,11 +159,15 @@ impl InputDoubt {
     }
 }
 
+fn selector_of(rule: &RuleDefinition) -> String {
+    format!("{{{NAME}={:?}}}", rule.name)
+}
+
 fn last_values(
     rule: &RuleDefinition,
     round: &mut EvaluationRound<'_>,
 ) -> HashMap<SeriesLabels, f64> {
-    let answer = round.query(&format!("{{{NAME}={:?}}}", rule.name)).unwrap_or_default();
+    let answer = round.query(&selector_of(rule)).unwrap_or_default();
     answer.samples.into_iter().map(|sample| (sample.labels, sample.value)).collect()
 }
 

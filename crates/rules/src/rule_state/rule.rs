@@ -31,6 +31,8 @@ pub struct RuleState {
     pub(super) written_ms: Option<i64>,
     /// Since when a recording rule has withheld samples after a pause.
     pub(super) withheld_since_ms: Option<i64>,
+    /// Whether a recording rule has had a result.
+    pub(super) has_recorded: bool,
 }
 
 impl RuleState {
@@ -45,6 +47,7 @@ impl RuleState {
             written,
             written_ms: None,
             withheld_since_ms: None,
+            has_recorded: false,
         }
     }
 

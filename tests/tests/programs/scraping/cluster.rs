@@ -1,10 +1,12 @@
 //! Brokers share the targets, through a join, a failure and a drain.
 
-use super::support::{ScrapeSite, await_series, job, operator, page, query};
+use super::support::{ScrapeSite, await_series, job, mock, operator, page, query, respond};
 use crate::access::client::{HttpClient, now_ms};
 use crate::access::support::TestStrobe;
 use serde_json::Value;
 use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use strobe_tests::wait;
 
 /// The mock is their proxy, so that the targets need not be on loopback.
@@ -67,6 +69,36 @@ fn targets_move_between_brokers_without_stale_markers_or_doubled_samples() {
             .collect();
         assert!(times.windows(2).all(|pair| pair[1] - pair[0] > 0.999), "{series}");
     }
+}
+
+/// No broker sees the series go, and the one that has their last samples returns only later.
+#[test]
+fn series_that_end_while_their_scraper_is_down_are_not_counted() {
+    let site = ScrapeSite::new("ending");
+    let has_ended = Arc::new(AtomicBool::new(false));
+    let proxy = mock({
+        let has_ended = Arc::clone(&has_ended);
+        move |_, stream| {
+            let body = if has_ended.load(Relaxed) { "m 1\n" } else { "m 1\nending 1\n" };
+            respond(stream, "200 OK", body)
+        }
+    });
+    let hosts: Value = (0..30).map(|at| format!("h{at}.invalid")).collect();
+    site.write_jobs(&[format!(
+        "job_name: far, proxy_url: 'http://{proxy}', static_configs: [{{targets: {hosts}}}]"
+    )]);
+    let mut all = TestStrobe::start_cluster("scrape-ending", &["--prometheus-config", &site.file]);
+    let client = operator(&all[1]);
+    await_scrapers(&client, "far", 30, &[1, 2, 3]);
+    await_series(&client, &format!("timestamp(ending) > {}", now_ms() / 1000 + 2), 30);
+
+    all[0].broker.kill();
+    has_ended.store(true, Relaxed);
+    await_scrapers(&client, "far", 30, &[2, 3]);
+    all[0].restart();
+    await_scrapers(&client, "far", 30, &[1, 2, 3]);
+    await_series(&client, "last_over_time(ending[5m]) unless ending", 30);
+    await_series(&client, "m", 30);
 }
 
 #[test]
