@@ -543,7 +543,7 @@ const SERIES_GONE: &str = "its series has disappeared";
 /// A query's look-back. After it, no sample from before an outage is taken for a current one.
 const SETTLE_MS: i64 = 300_000;
 /// By then a failed broker's copy answers, or its senders have moved to the others.
-const FAILOVER_MS: i64 = 30_000;
+pub(super) const FAILOVER_MS: i64 = 30_000;
 /// A window of days is trusted before all of it lies behind an outage.
 const WINDOW_WAIT_MS_MAX: i64 = 3_600_000;
 /// How long a rule about lost hosts is given to notice one.

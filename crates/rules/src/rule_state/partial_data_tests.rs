@@ -115,3 +115,23 @@ fn two_short_faults_around_an_outage_are_not_one_long_one() {
         story.step(wanted_s, &holds, "a fires");
     }
 }
+
+/// The readers of a recorded series evaluate later, when their own answers are complete again.
+#[test]
+fn a_briefly_partial_answer_neither_ends_nor_revives_a_recorded_series() {
+    let mut story = AlertStory::of_group("name: g, rules: [{record: r, expr: x}]");
+    let mut recorded = |second, script| {
+        story.source.log.clear();
+        story.step(second, script, "");
+        let lines = story.source.log.lines().filter(|line| line.contains(" record "));
+        Vec::from_iter(lines.filter_map(|line| line.rsplit(' ').next())).join(" ")
+    };
+    assert_eq!(recorded(0, "x: a=1 b=2"), "1 2");
+    assert_eq!(recorded(2, "partial; x: b=2 ended=3"), "");
+    assert_eq!(recorded(4, "x: a=1 b=2"), "1 2");
+
+    // A broker that stays away does not stop the rule.
+    assert_eq!(recorded(10, "partial; x: b=2"), "");
+    assert_eq!(recorded(15, "partial; x: b=2"), "2");
+    assert_eq!(recorded(40, "partial; x: b=2"), "2 NaN");
+}

@@ -1,5 +1,6 @@
 //! One evaluation of a recording rule: from its query's result to the samples to store.
 
+use super::evidence::FAILOVER_MS;
 use super::late_samples::{LateSampleSearch, WAIT_MS_MAX, repeat_query_at};
 use super::round::EvaluationRound;
 use super::rule::{RuleState, check_count, same_labels};
@@ -30,7 +31,18 @@ impl RuleState {
             self.written = Arc::new(self.series_of_predecessor(round).unwrap_or_default());
         }
 
-        let withheld = self.withhold_after_pause(&mut samples, round)?;
+        // An answer is partial for a moment when a broker takes its data back from the copy. Its readers would not know.
+        let gap = self.gap.as_ref().filter(|_| !round.ignores_missing_data());
+        let partial_ms = gap.map(|gap| round.now_ms - gap.since_ms);
+        if partial_ms.is_some_and(|partial_ms| partial_ms < MOMENT_MS) {
+            return Ok(Vec::new());
+        }
+
+        let mut withheld = self.withhold_after_pause(&mut samples, round)?;
+        if partial_ms.is_some_and(|partial_ms| partial_ms < FAILOVER_MS) {
+            let present = BTreeSet::from_iter(samples.iter().map(|sample| &sample.labels));
+            withheld.extend(self.written.iter().filter(|it| !present.contains(it)).cloned());
+        }
         if withheld.is_empty() {
             return Ok(self.with_stale_markers(samples));
         }
@@ -171,6 +183,8 @@ fn last_values(
     answer.samples.into_iter().map(|sample| (sample.labels, sample.value)).collect()
 }
 
+/// A returning broker answers again within this time.
+const MOMENT_MS: i64 = 5_000;
 /// A steady rate varies by this much with the times of its samples.
 const NOISE_SHARE: f64 = 0.01;
 const RECORDED_SERIES_MAX: usize = 200_000;
