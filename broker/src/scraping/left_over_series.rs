@@ -3,7 +3,8 @@
 //! No scrape has seen them go, so they have no stale marker. They are told from other writers' series by time: their last
 //! sample is dated exactly like an earlier `up` of the target.
 
-use super::ScrapeService;
+use crate::metrics::query_service::QueryService;
+use crate::metrics::write_service::WriteService;
 use serde_json::Value;
 use std::collections::HashSet;
 use strobe_formats::native_histogram::PART_LABEL;
@@ -13,7 +14,8 @@ use strobe_wire::schema::{Labels, STALE};
 
 /// One search, after a later scrape than the first.
 pub(super) struct LeftOverSearch<'a> {
-    pub(super) service: &'a ScrapeService,
+    pub(super) queries: &'a QueryService,
+    pub(super) writes: &'a WriteService,
     /// The labels of the target's `up`.
     pub(super) up: Labels,
     /// The time of the first scrape here.
@@ -28,7 +30,7 @@ impl LeftOverSearch<'_> {
         let outcome = match self.find() {
             Ok(None) => return self.at_ms - self.first_ms >= LOOKBACK_MS,
             Ok(Some(ended)) if ended.is_empty() => Ok(()),
-            Ok(Some(ended)) => self.service.writes.store_recorded(ended),
+            Ok(Some(ended)) => self.writes.store_recorded(ended),
             Err(why) => Err(why.to_string()),
         };
         if let Err(why) = outcome {
@@ -87,7 +89,7 @@ impl LeftOverSearch<'_> {
     }
 
     fn query(&self, expression: &str) -> Result<QueryOutput, QueryError> {
-        self.service.queries.run(&CallerHandle::default(), |query| {
+        self.queries.run(&CallerHandle::default(), |query| {
             let deadline = query.deadline.within(QUERY_MS_MAX);
             query.engine.instant(expression, self.at_ms, query.limits, deadline)
         })

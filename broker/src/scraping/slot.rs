@@ -96,7 +96,13 @@ impl DueScrape {
         let up = narrowed.unwrap_or_else(|| self.planned.target()).report_labels("up");
         drop(state);
 
-        let search = LeftOverSearch { service, up, first_ms, at_ms: self.at_ms };
+        let search = LeftOverSearch {
+            queries: &service.queries,
+            writes: &service.writes,
+            up,
+            first_ms,
+            at_ms: self.at_ms,
+        };
         if !search.end_series()
             && let Some(state) = lock(&self.planned.slot.state).as_mut()
         {
