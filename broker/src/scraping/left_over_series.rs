@@ -23,55 +23,70 @@ pub(super) struct LeftOverSearch<'a> {
     pub(super) at_ms: i64,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum SearchProgress {
+    Done,
+    /// No scrape of this broker has been stored yet.
+    TooEarly,
+}
+
 impl LeftOverSearch<'_> {
-    /// Returns `false` if it has to be repeated, because no scrape of this broker has been stored yet.
-    pub(super) fn end_series(&self) -> bool {
-        // After a failure they still end, when a query no longer looks back to them.
-        let outcome = match self.find() {
-            Ok(None) => return self.at_ms - self.first_ms >= LOOKBACK_MS,
-            Ok(Some(ended)) if ended.is_empty() => Ok(()),
-            Ok(Some(ended)) => self.writes.store_recorded(ended),
-            Err(why) => Err(why.to_string()),
-        };
-        if let Err(why) = outcome {
+    pub(super) fn end_series(&self) -> SearchProgress {
+        // After the look-back the series have ended anyway, also if the search has failed.
+        if self.at_ms - self.first_ms >= LOOKBACK_MS {
+            return SearchProgress::Done;
+        }
+        self.try_to_end_series().unwrap_or_else(|why| {
             let instance = self.up.value("instance").unwrap_or_default();
             log::warn!("series that {instance} has lost may be counted for 5 minutes: {why}");
-        }
-        true
+            SearchProgress::Done
+        })
     }
 
-    /// Returns the stale markers.
-    fn find(&self) -> Result<Option<Vec<RemoteSeries>>, QueryError> {
+    fn try_to_end_series(&self) -> Result<SearchProgress, String> {
         let own_up = SeriesLabels::from_pairs(self.up.0.clone());
-        let ups = self.recent_samples(&format!("up{}", self.selector()))?;
+        let ups = self
+            .recent_samples(&format!("up{}", self.selector()))
+            .map_err(|why| why.to_string())?;
         let times = ups.into_iter().find(|up| up.labels == own_up).map(|up| up.times);
         let (earlier, later): (HashSet<i64>, HashSet<i64>) =
             times.into_iter().flatten().partition(|at_ms| *at_ms < self.first_ms);
         if later.is_empty() {
-            return Ok(None);
-        }
-        if earlier.is_empty() {
-            return Ok(Some(Vec::new()));
+            return Ok(SearchProgress::TooEarly);
         }
 
+        // Scrapes that are out of reach are left to their broker, which searches when it takes the target back.
+        if !earlier.is_empty() {
+            let markers = self.stale_markers(&earlier).map_err(|why| why.to_string())?;
+            if !markers.is_empty() {
+                self.writes.store_recorded(markers)?;
+            }
+        }
+        Ok(SearchProgress::Done)
+    }
+
+    /// Returns a marker for each live series whose last sample has one of the times in `earlier`.
+    fn stale_markers(&self, earlier: &HashSet<i64>) -> Result<Vec<RemoteSeries>, QueryError> {
         // The bucket of a native histogram has no sample while it is empty.
         let is_part = |labels: &SeriesLabels| !labels.value(PART_LABEL).is_empty();
         let mut ended = self.recent_samples(&self.selector())?;
         ended.retain(|it| it.times.last().is_some_and(|at_ms| earlier.contains(at_ms)));
         ended.retain(|it| !is_part(&it.labels));
         if ended.is_empty() {
-            return Ok(Some(Vec::new()));
+            return Ok(Vec::new());
         }
 
         // A range does not show stale markers, so most of these may have one already.
         let ended: HashSet<_> = ended.into_iter().map(|series| series.labels).collect();
-        let QueryOutput::Vector(current) = self.query(&self.selector())? else { return Ok(None) };
+        let QueryOutput::Vector(current) = self.query(&self.selector())? else {
+            return Ok(Vec::new());
+        };
         let unmarked = current.into_iter().filter(|(labels, _)| ended.contains(labels));
         let markers = unmarked.map(|(labels, _)| RemoteSeries {
             labels: Labels::new(labels.iter().map(|(name, it)| (name.into(), it.into())).collect()),
             samples: vec![(self.first_ms, f64::from_bits(STALE))],
         });
-        Ok(Some(markers.collect()))
+        Ok(markers.collect())
     }
 
     /// Selects all series that have the target's labels.

@@ -3,7 +3,7 @@
 use super::ScrapeService;
 use super::body::{BodyLimit, TOO_LARGE};
 use super::client::{KeptConnection, OutgoingRequest, ReceivedResponse};
-use super::left_over_series::LeftOverSearch;
+use super::left_over_series::{LeftOverSearch, SearchProgress};
 use super::plan::{JobOrigin, PlannedTarget};
 use crate::metrics::scrape_buffer::ScrapedValue;
 use crate::metrics::series_limits::SeriesHash;
@@ -103,7 +103,7 @@ impl DueScrape {
             first_ms,
             at_ms: self.at_ms,
         };
-        if !search.end_series()
+        if search.end_series() == SearchProgress::TooEarly
             && let Some(state) = lock(&self.planned.slot.state).as_mut()
         {
             state.first_ms.get_or_insert(first_ms);

@@ -115,6 +115,21 @@ impl Process {
         kill(self.pid(), signal).expect("our own child can be signalled");
     }
 
+    /// Stops it, and waits until none of its threads is in a system call. `SIGCONT` lets it go on.
+    ///
+    /// # Panics
+    /// If it has ended.
+    pub fn freeze(&self) {
+        self.signal(Signal::SIGSTOP);
+        crate::wait("all threads have stopped", || {
+            let threads = std::fs::read_dir(format!("/proc/{}/task", self.pid())).expect("it runs");
+            threads.flatten().all(|thread| {
+                let stat = std::fs::read_to_string(thread.path().join("stat"));
+                stat.is_ok_and(|stat| stat.contains(") T "))
+            })
+        });
+    }
+
     /// Returns its resident memory in KiB, without mapped files.
     ///
     /// # Panics

@@ -48,7 +48,7 @@ pub fn query_logs(engine: &LogEngine<'_>, query: &str, at_ms: i64) -> Result<Que
         }
         QueryData::Streams(_) => return Err("the result is lines, not series".to_owned()),
     };
-    Ok(QueryAnswer { samples, partial_reason: response.warnings.into_iter().next() })
+    Ok(QueryAnswer { samples, partial_reason: None }.with_warnings(response.warnings))
 }
 
 pub(crate) fn labels_of(series: &ResultSeries) -> SeriesLabels {

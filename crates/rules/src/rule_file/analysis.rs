@@ -6,7 +6,7 @@
 use promql_parser::label::MatchOp;
 use promql_parser::parser::token as tokens;
 use promql_parser::parser::value::ValueType;
-use promql_parser::parser::{BinaryExpr, Expr, Offset, ParenExpr, VectorSelector};
+use promql_parser::parser::{BinaryExpr, Expr, LabelModifier, Offset, ParenExpr, VectorSelector};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use strobe_promql::NAME;
@@ -19,11 +19,14 @@ pub(crate) struct ExpressionFacts {
     pub(crate) reads_any_metric: bool,
     /// The leftmost selector, without its range and offset: what the rule is about.
     pub(crate) first_selector: Option<String>,
+    pub(crate) selector_count: usize,
     /// The longest range, with those of the subqueries around it.
     pub(crate) window_ms: i64,
     /// How far back the short ranges reach, with their offsets. A brief gap changes their rates and counts.
     pub(crate) short_reach_ms: i64,
+    pub(crate) has_offset: bool,
     pub(crate) has_aggregation: bool,
+    pub(crate) missing_series: MissingSeriesEffects,
     /// Whether it has `absent` or `unless`.
     pub(crate) tests_absence: bool,
     /// Whether a comparison can come true because a number has become smaller.
@@ -34,6 +37,21 @@ pub(crate) struct ExpressionFacts {
     pub(crate) rewritten_labels: Vec<String>,
     /// `None` if the expression has no filter, so that its series come and go only with its condition.
     pub(crate) presence_query: Option<String>,
+}
+
+/// How a value changes if some of the series behind it are missing.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct MissingSeriesEffects {
+    /// Whether it has `sum` or `count`, which every missing series makes smaller.
+    pub(crate) adds_series: bool,
+    /// Whether it subtracts or divides by something that it has selected.
+    pub(crate) inverts_input: bool,
+    /// Whether that is a sum or a count, so that the value grows.
+    pub(crate) inverts_sum: bool,
+    /// Whether it has an aggregate that grows if the right series is missing, as `avg(x)` and `time() - max(x)` do.
+    pub(crate) may_grow: bool,
+    /// Whether one of its aggregations drops `instance`.
+    pub(crate) joins_hosts: bool,
 }
 
 /// What the chart of an alert shows.
@@ -63,17 +81,27 @@ impl ExpressionFacts {
             Expr::MatrixSelector(it) => {
                 self.add_selector(&it.vs, outer_range.saturating_add(it.range));
             }
-            Expr::Subquery(it) => self.visit(&it.expr, outer_range.saturating_add(it.range)),
+            Expr::Subquery(it) => {
+                self.has_offset |= it.offset.is_some();
+                self.visit(&it.expr, outer_range.saturating_add(it.range));
+            }
             Expr::Paren(it) => self.visit(&it.expr, outer_range),
             Expr::Unary(it) => self.visit(&it.expr, outer_range),
             Expr::Aggregate(it) => {
                 self.has_aggregation = true;
+                self.missing_series.joins_hosts |= !keeps_instance(it.modifier.as_ref());
+                match it.op.id() {
+                    tokens::T_SUM | tokens::T_COUNT => self.missing_series.adds_series = true,
+                    tokens::T_MAX | tokens::T_GROUP | tokens::T_COUNT_VALUES => {}
+                    _ => self.missing_series.may_grow = true,
+                }
                 self.visit(&it.expr, outer_range);
                 it.param.iter().for_each(|param| self.visit(param, outer_range));
             }
             Expr::Call(it) => {
                 self.tests_absence |= it.func.name.starts_with("absent");
                 self.grows_on_missing_data |= it.func.name == "time";
+                self.missing_series.may_grow |= it.func.name == "histogram_quantile";
                 if ["label_replace", "label_join"].contains(&it.func.name)
                     && let Some(Expr::StringLiteral(name)) = it.args.args.get(1).map(Box::as_ref)
                 {
@@ -88,13 +116,33 @@ impl ExpressionFacts {
                 self.tests_absence |= it.op.id() == tokens::T_LUNLESS;
                 self.grows_on_missing_data |= it.op.id() == tokens::T_SUB && is_scalar(&it.lhs);
                 self.visit(&it.lhs, outer_range);
-                self.visit(&it.rhs, outer_range);
+                match it.op.id() {
+                    tokens::T_SUB | tokens::T_DIV => self.visit_inverted(&it.rhs, outer_range),
+                    _ => self.visit(&it.rhs, outer_range),
+                }
             }
             Expr::NumberLiteral(_) | Expr::StringLiteral(_) | Expr::Extension(_) => {}
         }
     }
 
+    /// Visits a subtrahend or a divisor.
+    fn visit_inverted(&mut self, expr: &Expr, outer_range: Duration) {
+        let selectors_before = self.selector_count;
+        let had_aggregation = std::mem::take(&mut self.has_aggregation);
+        let had_sum = std::mem::take(&mut self.missing_series.adds_series);
+        self.visit(expr, outer_range);
+
+        let effects = &mut self.missing_series;
+        effects.inverts_input |= self.selector_count > selectors_before;
+        effects.inverts_sum |= effects.adds_series;
+        effects.may_grow |= self.has_aggregation;
+        effects.adds_series |= had_sum;
+        self.has_aggregation |= had_aggregation;
+    }
+
     fn add_selector(&mut self, selector: &VectorSelector, range: Duration) {
+        self.selector_count += 1;
+        self.has_offset |= selector.offset.is_some();
         match metric_name(selector) {
             Some(name) => drop(self.metrics.insert(name.to_owned())),
             None => self.reads_any_metric = true,
@@ -116,6 +164,21 @@ impl ExpressionFacts {
     }
 }
 
+impl MissingSeriesEffects {
+    /// Returns the effects on a value that is computed from the result of `input`.
+    pub(crate) fn reading(self, input: Self) -> Self {
+        Self {
+            adds_series: self.adds_series || input.adds_series,
+            inverts_input: self.inverts_input || input.inverts_input,
+            inverts_sum: self.inverts_sum
+                || input.inverts_sum
+                || self.inverts_input && input.adds_series,
+            may_grow: self.may_grow || input.may_grow,
+            joins_hosts: self.joins_hosts || input.joins_hosts,
+        }
+    }
+}
+
 impl ChartSubject {
     /// Finds the comparison that gives an alert its value, and takes it apart.
     pub(crate) fn of(expr: &Expr) -> Self {
@@ -134,6 +197,15 @@ impl ChartSubject {
             }
             _ => Self { expression: expr.to_string(), threshold: None },
         }
+    }
+}
+
+fn keeps_instance(grouping: Option<&LabelModifier>) -> bool {
+    let is_listed = |names: &[String]| names.iter().any(|name| name == "instance");
+    match grouping {
+        Some(LabelModifier::Include(kept)) => is_listed(&kept.labels),
+        Some(LabelModifier::Exclude(dropped)) => !is_listed(&dropped.labels),
+        None => false,
     }
 }
 

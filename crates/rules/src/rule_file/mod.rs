@@ -15,7 +15,7 @@ mod shared_definitions;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use analysis::{ALERTS, ChartSubject, ExpressionFacts};
+pub(crate) use analysis::{ALERTS, ChartSubject, ExpressionFacts, MissingSeriesEffects};
 pub use definition::{RuleDefinition, RuleKind};
 pub use dependencies::{check_together, recording_cycles};
 pub(crate) use episode::AlertDeferral;

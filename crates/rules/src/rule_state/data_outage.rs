@@ -45,7 +45,7 @@ impl DataOutage {
 /// Queries read this metric from memory, whatever the disk does.
 const FINDINGS: &str = "strobe_finding";
 /// Prometheus' default scrape interval, and the longest pause of an agent between two attempts.
-const RESUME_MS: i64 = 90_000;
+pub(super) const RESUME_MS: i64 = 90_000;
 /// A window of days is trusted before all of it lies behind an outage.
 const WINDOW_MS_MAX: i64 = 3_600_000;
 const NEGLIGIBLE_SHARE: i64 = 10;

@@ -3,15 +3,19 @@
 //! For a rule in Prometheus' format, only an answer that is known to be incomplete counts: a partial one, one from an
 //! [outage](super::data_outage), and those just after a restart or a [pause](super::late_samples). The questions are asked only when an alert begins or ends, and each at most once for a rule and round.
 
+mod partial_waits;
 mod pause_waits;
 mod sample_age;
 
 use super::active_alert::{ActiveAlert, AlertProvenance, BACKLOG_MS, DoubtCause, ENDED_SERIES_MS};
+use super::data_gap::{DataGap, SETTLE_MS, WINDOW_WAIT_MS_MAX};
 use super::end_evidence::{EndEvidence, EndState};
 use super::late_samples::LateSampleSearch;
+use super::partial_recordings::PartialInput;
 use super::round::{EvaluationRound, INSTANCE, SourceLiveness, UP, labels_agree};
+use super::rule::RuleState;
 use super::source::RecordedSample;
-use crate::rule_file::{AlertHolding, RuleDefinition};
+use crate::rule_file::{AlertHolding, MissingSeriesEffects, RuleDefinition};
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use strobe_promql::{SeriesLabels, SeriesOwner, SeriesOwners};
@@ -19,7 +23,9 @@ use strobe_promql::{SeriesLabels, SeriesOwner, SeriesOwners};
 /// Gathers evidence about the alerts of one rule in one round.
 pub(super) struct EvidenceGatherer<'a> {
     rule: &'a RuleDefinition,
+    is_default: bool,
     gap: Option<&'a DataGap>,
+    partial_input: Option<&'a PartialInput>,
     /// The series of the rule's answer without their name.
     answered: &'a HashSet<SeriesLabels>,
     answers: HashMap<String, Result<SeriesIndex, String>>,
@@ -35,13 +41,8 @@ struct RecordedInputs {
     reads_up: bool,
     /// Whether a recorded series can end because all is well, as that of `count(ok == 0)` does.
     has_filter: bool,
-}
-
-/// A time during which a rule's answers have been partial.
-#[derive(Clone, Debug)]
-pub(super) struct DataGap {
-    pub(super) since_ms: i64,
-    pub(super) reason: String,
+    /// With those of the rule itself.
+    missing_series: MissingSeriesEffects,
 }
 
 /// Why a firing alert is not in the result.
@@ -70,14 +71,16 @@ struct SeriesIndex {
 
 impl<'a> EvidenceGatherer<'a> {
     pub(super) fn new(
-        rule: &'a RuleDefinition,
-        gap: Option<&'a DataGap>,
+        state: &'a RuleState,
+        partial_input: Option<&'a PartialInput>,
         answered: &'a HashSet<SeriesLabels>,
     ) -> Self {
         let end = EndEvidence::default();
         Self {
-            rule,
-            gap,
+            rule: &state.definition,
+            is_default: state.is_default,
+            gap: state.gap.as_ref(),
+            partial_input,
             answered,
             answers: HashMap::new(),
             inputs: None,
@@ -96,11 +99,12 @@ impl<'a> EvidenceGatherer<'a> {
             return None;
         }
 
-        // A count or an increase is too small if some of its samples are out of reach.
-        let facts = &self.rule.facts;
-        let can_shrink = self.spans_hosts(alert) || 0 < facts.window_ms;
-        let may_be_an_effect = facts.tests_absence || facts.tests_for_less && can_shrink;
+        let may_be_an_effect = self.may_be_an_effect(alert);
         if may_be_an_effect && let Some(reason) = round.outage_reason(self.rule) {
+            return Some(reason);
+        }
+
+        if let Some(reason) = self.input_that_may_raise(alert, round) {
             return Some(reason);
         }
 
@@ -119,15 +123,8 @@ impl<'a> EvidenceGatherer<'a> {
         }
 
         if let Some(gap) = self.gap
-            && may_be_an_effect
-            && round.now_ms - gap.since_ms < SETTLE_MS
-        {
-            return Some(gap.reason.clone());
-        }
-
-        if let Some(gap) = self.gap
-            && round.now_ms - gap.since_ms < FAILOVER_MS
-            && self.may_have_ended_unseen(gap.since_ms, alert, round)
+            && (self.may_hold_through_gap(gap, alert, round)
+                || self.awaits_next_sample(gap, alert, round))
         {
             return Some(gap.reason.clone());
         }
@@ -187,9 +184,15 @@ impl<'a> EvidenceGatherer<'a> {
             return Some(reason);
         }
 
+        if self.partial_input.is_some_and(|input| round.now_ms - input.doubt.since_ms < SETTLE_MS)
+            && let Some(reason) = self.input_that_may_hide(alert, round)
+        {
+            return Some(reason);
+        }
+
         let gap = self.gap?;
         let may_be_hidden =
-            round.now_ms - gap.since_ms < SETTLE_MS && !self.can_see_past(gap, alert, round);
+            round.now_ms - gap.since_ms < SETTLE_MS && !self.can_see_recovery(gap, alert, round);
         (may_be_hidden || self.has_come_within_reach(alert, round)).then(|| gap.reason.clone())
     }
 
@@ -212,10 +215,10 @@ impl<'a> EvidenceGatherer<'a> {
                 DoubtCause::Outage,
                 "its range includes a restart or a failover".to_owned(),
             ),
-            AbsenceVerdict::Cleared => match self.pause_that_may_hide(alert, round) {
-                Some(reason) => AbsenceVerdict::Unknown(DoubtCause::Outage, reason),
-                None => AbsenceVerdict::Cleared,
-            },
+            AbsenceVerdict::Cleared => self
+                .input_that_may_hide(alert, round)
+                .or_else(|| self.pause_that_may_hide(alert, round))
+                .map_or(verdict, |reason| AbsenceVerdict::Unknown(DoubtCause::Outage, reason)),
             verdict => verdict,
         }
     }
@@ -307,12 +310,11 @@ impl<'a> EvidenceGatherer<'a> {
     ) -> Result<AbsenceVerdict, String> {
         use AbsenceVerdict::{Cleared, Unknown};
         if let Some(gap) = self.gap
-            && !self.can_see_past(gap, alert, round)
+            && !self.can_see_recovery(gap, alert, round)
         {
             return Ok(Unknown(DoubtCause::Outage, gap.reason.clone()));
         }
 
-        // A source whose `up` is within reach has its other series within reach too.
         let liveness = round.liveness()?.of(&alert.series);
         let may_be_away = liveness == SourceLiveness::Unlisted
             && !self.inputs(round).has_filter
@@ -352,7 +354,7 @@ impl<'a> EvidenceGatherer<'a> {
             return Ok(AbsenceVerdict::Retired);
         }
         if let Some(gap) = self.gap
-            && !self.can_see_past(gap, alert, round)
+            && !self.can_see_recovery(gap, alert, round)
         {
             return outage(gap.reason.clone());
         }
@@ -467,11 +469,21 @@ impl<'a> EvidenceGatherer<'a> {
             let filters = |rule: &&RuleDefinition| {
                 rule.facts.presence_query.is_some() || rule.facts.tests_absence
             };
+            let effects = rules.iter().map(|rule| rule.facts.missing_series);
             RecordedInputs {
                 reads_up: rules.iter().any(|rule| rule.reads(UP)),
                 has_filter: rules.iter().any(filters),
+                missing_series: effects
+                    .fold(self.rule.facts.missing_series, MissingSeriesEffects::reading),
             }
         })
+    }
+
+    /// Returns whether missing samples can make an alert's condition true, as they make a count or an increase too small.
+    fn may_be_an_effect(&self, alert: &ActiveAlert) -> bool {
+        let facts = &self.rule.facts;
+        let can_shrink = self.spans_hosts(alert) || facts.window_ms > 0;
+        facts.tests_absence || facts.tests_for_less && can_shrink
     }
 
     fn spans_hosts(&self, alert: &ActiveAlert) -> bool {
@@ -540,12 +552,6 @@ pub(super) const RETIRED: &str = "its host was retired";
 const RESTARTED: &str = "no data has arrived since the restart";
 const NO_END: &str = "`ends_when` has no series with its labels";
 const SERIES_GONE: &str = "its series has disappeared";
-/// A query's look-back. After it, no sample from before an outage is taken for a current one.
-const SETTLE_MS: i64 = 300_000;
-/// By then a failed broker's copy answers, or its senders have moved to the others.
-pub(super) const FAILOVER_MS: i64 = 30_000;
-/// A window of days is trusted before all of it lies behind an outage.
-const WINDOW_WAIT_MS_MAX: i64 = 3_600_000;
 /// How long a rule about lost hosts is given to notice one.
 const LOSS_REPORT_MS: i64 = 60_000;
 /// The series of lost hosts that each alert over several hosts is compared with.

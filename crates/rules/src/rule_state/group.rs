@@ -99,7 +99,9 @@ impl RuleGroupState {
 
             let samples = self.rules[index].evaluate(&mut round);
             round.source.finish_rule();
-            if !samples.is_empty() {
+            if samples.is_empty() {
+                self.rules[index].confirm_stored(&round);
+            } else {
                 batch.samples.extend(samples);
                 batch.rule_indexes.push(index);
                 match rule.kind {
@@ -121,7 +123,10 @@ impl SampleBatch {
         if self.samples.is_empty() {
             return;
         }
-        let Err(why) = round.source.record(self.samples, round.query_ms) else { return };
+        let Err(why) = round.source.record(self.samples, round.query_ms) else {
+            self.rule_indexes.into_iter().for_each(|index| rules[index].confirm_stored(round));
+            return;
+        };
 
         for index in self.rule_indexes {
             let rule = &mut rules[index];

@@ -203,6 +203,22 @@ fn series_that_end_with_a_restart_and_return_cause_no_notification() {
     }
 }
 
+/// The rate is too low first for lack of samples, and then really, but for less than `for`.
+#[test]
+fn a_timer_does_not_start_on_missing_samples() {
+    let rule = "expr: 'rate(c[16s]) < 0.5', for: 12s";
+    for (break_end_s, wanted_count) in [(66, 0), (100, 2)] {
+        let course = Course::new(vec![-30..56, break_end_s..SECONDS], vec![50..58]);
+        assert_eq!(changes(&course.without_pauses().firing(rule)).len(), wanted_count);
+
+        let scraped = Course { return_s: 0, is_scraped: true, ..course.clone() };
+        let stopped = Course { is_stopped: true, ..course.clone() };
+        for course in [Course { return_s: 7, ..course }, scraped, stopped] {
+            assert_eq!(changes(&course.firing(rule)).len(), wanted_count, "{course:?}");
+        }
+    }
+}
+
 /// The event is in the range for no longer than the hole is.
 #[test]
 fn a_recording_rule_does_not_withhold_an_event_from_around_a_pause() {

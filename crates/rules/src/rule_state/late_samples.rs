@@ -11,9 +11,10 @@
 //! drop a real one. The inputs are the series of the rule's first selector. Each query is asked at most once a round.
 
 use super::active_alert::BACKLOG_MS;
-use super::data_outage::DataOutage;
+use super::data_gap::DataGap;
+use super::data_outage::{DataOutage, RESUME_MS};
 use super::round::{EvaluationRound, INSTANCE, labels_agree};
-use super::source::RecordedSample;
+use super::source::{QueryAnswer, RecordedSample};
 use crate::rule_file::RuleDefinition;
 use std::cell::OnceCell;
 use std::collections::{HashMap, HashSet};
@@ -76,6 +77,30 @@ impl<'a> LateSampleSearch<'a> {
             follows_pause,
             has_pause_in_range,
             hole,
+            behind: None,
+            sparse: None,
+            repeated: OnceCell::new(),
+        })
+    }
+
+    /// Returns a search for the inputs that have had no sample since a broker failed with their newest ones. Returns
+    /// `None` if the rule has a range, or the senders have had their time.
+    pub(super) fn of_failure(
+        rule: &'a RuleDefinition,
+        gap: &DataGap,
+        round: &EvaluationRound<'_>,
+    ) -> Option<Self> {
+        let ended_ago_ms = round.now_ms - gap.since_ms;
+        let is_concerned = rule.facts.window_ms == 0
+            && !rule.is_logql()
+            && ended_ago_ms < RESUME_MS
+            && !round.ignores_missing_data();
+        is_concerned.then(|| Self {
+            rule,
+            backlog: Some(DataOutage { reason: gap.reason.clone(), length_ms: 0, ended_ago_ms }),
+            follows_pause: true,
+            has_pause_in_range: false,
+            hole: None,
             behind: None,
             sparse: None,
             repeated: OnceCell::new(),
@@ -159,7 +184,7 @@ impl<'a> LateSampleSearch<'a> {
     ) -> Option<String> {
         let reason = self.backlog.as_ref().filter(|_| !self.rule.is_logql())?.reason.clone();
         let repeated = self.repeated.get_or_init(|| {
-            let samples = repeat_query_at(self.rule, round.query_ms, round)?;
+            let samples = repeat_query_at(self.rule, round.query_ms, round)?.samples;
             Some(samples.iter().map(|sample| sample.labels.without_name()).collect())
         });
         (repeated.as_ref()?.contains(series) != was_in_result).then_some(reason)
@@ -194,9 +219,9 @@ pub(super) fn repeat_query_at(
     rule: &RuleDefinition,
     at_ms: i64,
     round: &mut EvaluationRound<'_>,
-) -> Option<Vec<RecordedSample>> {
+) -> Option<QueryAnswer> {
     // The line break ends a comment.
-    round.source.query(&format!("({}\n)", rule.query()), at_ms).ok().map(|answer| answer.samples)
+    round.source.query(&format!("({}\n)", rule.query()), at_ms).ok()
 }
 
 /// Twice this is within a query's look-back, so that a withheld series does not vanish.

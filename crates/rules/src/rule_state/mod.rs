@@ -19,6 +19,7 @@
 mod absent_hosts;
 mod active_alert;
 mod admission;
+mod data_gap;
 mod data_outage;
 mod end_evidence;
 #[cfg(test)]
@@ -26,10 +27,13 @@ mod episode_tests;
 mod evidence;
 mod group;
 #[cfg(test)]
+mod hidden_series_tests;
+#[cfg(test)]
 mod late_sample_tests;
 mod late_samples;
 #[cfg(test)]
 mod partial_data_tests;
+mod partial_recordings;
 mod recording;
 mod restore;
 #[cfg(test)]
@@ -48,6 +52,8 @@ pub use active_alert::ActiveAlert;
 #[doc(hidden)]
 pub use data_outage::DataOutage;
 pub use group::RuleGroupState;
+#[doc(hidden)]
+pub use partial_recordings::PartialRecordings;
 pub use restore::InheritedState;
 pub use rule::RuleState;
 pub use source::{MissingDataPolicy, QueryAnswer, RecordedSample, RuleDataSource, RuleSettings};

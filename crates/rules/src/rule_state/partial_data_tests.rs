@@ -1,7 +1,8 @@
 //! Stories of alerts whose answers are known to be incomplete.
 
-use super::InheritedState;
 use super::tests::AlertStory;
+use super::{InheritedState, RuleGroupState, RuleSettings};
+use crate::default_rules::DEFAULT_RULES_NAME;
 
 #[test]
 fn a_prometheus_rule_is_held_only_while_its_answer_is_incomplete() {
@@ -43,7 +44,8 @@ fn right_after_a_failure_a_rule_without_for_waits_only_if_its_sample_is_old() {
     let mut story = AlertStory::prometheus("expr: x > 9");
     let script = "partial; x > 9: a=10 b=10; timestamp(x): a=20 b=195";
     story.step(200, script, "b fires");
-    story.step(230, script, "a fires");
+    story.step(289, script, "");
+    story.step(290, script, "a fires");
 
     // The copy has begun to answer between the rule's query and the one for the times.
     let mut story = AlertStory::prometheus("expr: x > 9");
@@ -84,6 +86,65 @@ fn right_after_a_failure_an_alert_is_due_as_usual_if_its_samples_still_arrive() 
     story.step(0, "x > 9: a=10 b=10", "");
     story.step(60, "partial; x > 9: a=10 b=10; timestamp(x): a=50 b=59", "b fires");
     story.step(70, "partial; x > 9: a=10 b=10; timestamp(x): a=65 b=69", "a fires");
+}
+
+/// The exceptions of a default rule come from the same host, so they are within reach when its other series are.
+#[test]
+fn a_default_rule_reports_a_host_within_reach_while_a_broker_is_away() {
+    for (file, exception, newest_s, wanted_s) in [
+        (DEFAULT_RULES_NAME, "excused", 100, 220),
+        (DEFAULT_RULES_NAME, "excused", 50, 400),
+        (DEFAULT_RULES_NAME, "excused offset 2h", 100, 400),
+        ("f", "excused", 100, 400),
+    ] {
+        let mut story = story_in(file, &format!("expr: up == 0 unless {exception}, for: 2m"));
+        let script =
+            format!("partial; up == 0 unless {exception}: a=0; timestamp(up): a={newest_s}");
+        story.step(100, &script, "");
+        story.step(130, &script, "");
+        story.step(wanted_s - 1, &script, "");
+        story.step(wanted_s, &script, "a fires");
+    }
+}
+
+#[test]
+fn a_default_rule_reports_the_return_of_a_host_while_a_broker_is_away() {
+    let mut story = story_in(DEFAULT_RULES_NAME, "expr: up == 0 unless excused");
+    let script = "partial; up: a=1; timestamp(up): a=100";
+    story.step(0, "up == 0 unless excused: a=0", "a fires");
+    story.step(100, script, "a unknown: the data is partial: away");
+    story.step(130, script, "a resolved");
+}
+
+fn story_in(file: &str, rule: &str) -> AlertStory {
+    let mut story = AlertStory::new(rule);
+    let mut group = story.state.group().clone();
+    group.file = file.into();
+    story.state = RuleGroupState::new(group, RuleSettings::default());
+    story
+}
+
+#[test]
+fn the_age_of_a_sample_pages_only_if_no_newer_one_can_be_hidden() {
+    let mut story = AlertStory::prometheus("expr: time() - x > 100");
+    let script = "partial; time() - x > 100: a=130 b=130; timestamp(x): a=150 b=235";
+    story.step(200, "partial", "");
+    story.step(240, script, "b fires");
+    story.step(499, script, "");
+    story.step(500, script, "a fires");
+}
+
+#[test]
+fn a_timer_does_not_start_on_what_a_failure_uncovers_or_hides() {
+    // The condition is seen from second 200 on, and really holds from second 210 on.
+    for (expression, newest_s) in [("x > 9", 150), ("rate(x[15s]) < 9", 200)] {
+        let mut story = AlertStory::prometheus(&format!("expr: '{expression}', for: 15s"));
+        let holds = format!("{expression}: a=1");
+        story.step(200, &format!("partial; {holds}; timestamp(x): a={newest_s}"), "");
+        story.step(210, &holds, "");
+        story.step(224, &holds, "");
+        story.step(225, &holds, "a fires");
+    }
 }
 
 /// A broker may be away for one round.
@@ -132,6 +193,20 @@ fn a_briefly_partial_answer_neither_ends_nor_revives_a_recorded_series() {
 
     // A broker that stays away does not stop the rule.
     assert_eq!(recorded(10, "partial; x: b=2"), "");
-    assert_eq!(recorded(15, "partial; x: b=2"), "2");
-    assert_eq!(recorded(40, "partial; x: b=2"), "2 NaN");
+    assert_eq!(recorded(15, "partial; x: b=2; (x\n): b=2"), "2");
+    assert_eq!(recorded(40, "partial; x: b=2; (x\n): b=2"), "2 NaN");
+}
+
+#[test]
+fn an_old_sample_that_a_failure_uncovers_is_not_recorded() {
+    let mut story = AlertStory::of_group("name: g, rules: [{record: r, expr: x}]");
+    story.step(0, "x: a=0 b=0", "");
+    story.source.log.clear();
+    for second in [10, 20, 60] {
+        story.step(second, "partial; x: a=1 b=1; (x\n): a=1 b=1; timestamp(x) < 10: a=0", "");
+    }
+    let recorded =
+        Vec::from_iter(story.source.log.lines().filter(|line| line.contains(" record ")));
+    assert_eq!(recorded.len(), 2, "{recorded:?}");
+    assert!(recorded.iter().all(|line| line.ends_with("\"b\"} 1")), "{recorded:?}");
 }

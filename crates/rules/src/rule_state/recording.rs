@@ -1,11 +1,12 @@
 //! One evaluation of a recording rule: from its query's result to the samples to store.
 
-use super::evidence::FAILOVER_MS;
+use super::data_gap::FAILOVER_MS;
 use super::late_samples::{LateSampleSearch, WAIT_MS_MAX, repeat_query_at};
+use super::partial_recordings::{PartialInput, RecordingDoubt};
 use super::round::EvaluationRound;
 use super::rule::{RuleState, check_count, same_labels};
-use super::source::RecordedSample;
-use crate::rule_file::RuleDefinition;
+use super::source::{QueryAnswer, RecordedSample};
+use crate::rule_file::{RuleDefinition, RuleKind};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
 use std::sync::Arc;
@@ -24,21 +25,32 @@ impl RuleState {
     pub(super) fn record_result(
         &mut self,
         result: Vec<RecordedSample>,
+        partial_input: Option<PartialInput>,
         round: &mut EvaluationRound<'_>,
     ) -> Result<Vec<RecordedSample>, String> {
         let mut samples = self.rename(result, round)?;
-        if !std::mem::replace(&mut self.has_recorded, true) && self.written.is_empty() {
+        let is_first = !std::mem::replace(&mut self.has_recorded, true);
+        if is_first && self.written.is_empty() {
             self.written = Arc::new(self.series_of_predecessor(round).unwrap_or_default());
         }
 
-        // An answer is partial for a moment when a broker takes its data back from the copy. Its readers would not know.
+        // While a broker and its copy change over, neither may answer. A stored result would not show what it lacks.
         let gap = self.gap.as_ref().filter(|_| !round.ignores_missing_data());
         let partial_ms = gap.map(|gap| round.now_ms - gap.since_ms);
         if partial_ms.is_some_and(|partial_ms| partial_ms < MOMENT_MS) {
+            // The samples of a predecessor stay in force.
+            if is_first {
+                self.note_doubt(self.doubt_of_result(partial_input, round), round);
+            }
             return Ok(Vec::new());
         }
 
         let mut withheld = self.withhold_after_pause(&mut samples, round)?;
+        // A withheld series keeps its earlier value.
+        let earlier_doubt = self.recording_doubt.filter(|_| !withheld.is_empty());
+        self.note_doubt(self.doubt_of_result(partial_input, round).or(earlier_doubt), round);
+
+        // A series that is missing from a partial answer may not have ended. One that has must not linger either.
         if partial_ms.is_some_and(|partial_ms| partial_ms < FAILOVER_MS) {
             let present = BTreeSet::from_iter(samples.iter().map(|sample| &sample.labels));
             withheld.extend(self.written.iter().filter(|it| !present.contains(it)).cloned());
@@ -52,6 +64,42 @@ impl RuleState {
         let samples = self.with_stale_markers(samples);
         Arc::make_mut(&mut self.written).extend(withheld);
         Ok(samples)
+    }
+
+    /// Lets the readers of a recording rule trust it again, once the samples of a complete result are stored.
+    pub(super) fn confirm_stored(&self, round: &EvaluationRound<'_>) {
+        let is_trusted = self.last_error.is_none() && self.recording_doubt.is_none();
+        if self.definition.kind == RuleKind::Recording
+            && is_trusted
+            && let Some(noted) = round.source.partial_recordings()
+        {
+            noted.end(&self.definition, round.query_ms);
+        }
+    }
+
+    fn doubt_of_result(
+        &self,
+        partial_input: Option<PartialInput>,
+        round: &EvaluationRound<'_>,
+    ) -> Option<RecordingDoubt> {
+        let rule = &*self.definition;
+        let gap = self.gap.as_ref().filter(|gap| !gap.has_settled(rule, round.now_ms));
+        let own = gap.map(|gap| {
+            RecordingDoubt::of_result(rule, gap.since_ms, gap.has_resumed(rule, round.now_ms))
+        });
+        let inherited = partial_input.map(|PartialInput { doubt, .. }| {
+            doubt.and(RecordingDoubt::of_result(rule, doubt.since_ms, rule.facts.window_ms == 0))
+        });
+        own.into_iter().chain(inherited).reduce(RecordingDoubt::and)
+    }
+
+    fn note_doubt(&mut self, doubt: Option<RecordingDoubt>, round: &EvaluationRound<'_>) {
+        self.recording_doubt = doubt;
+        if let Some(doubt) = doubt
+            && let Some(noted) = round.source.partial_recordings()
+        {
+            noted.note(&self.definition, doubt, round.query_ms);
+        }
     }
 
     /// Returns the series that the rule recorded last before a restart or a failover, for they need their stale markers.
@@ -68,7 +116,7 @@ impl RuleState {
         let last = round.query(&format!("max(timestamp({}))", selector_of(rule))).ok()?;
         let last = Duration::try_from_secs_f64(last.samples.first()?.value).ok()?;
         let last_ms = i64::try_from(last.as_micros().saturating_add(500) / 1000).ok()?;
-        let result = repeat_query_at(rule, last_ms, round)?;
+        let result = repeat_query_at(rule, last_ms, round)?.samples;
         let series = self.rename(result, round).ok()?.into_iter().map(|sample| sample.labels);
         let current = last_values(rule, round);
         Some(series.filter(|series| current.contains_key(series)).collect())
@@ -82,35 +130,24 @@ impl RuleState {
     ) -> Result<BTreeSet<SeriesLabels>, String> {
         let rule = &*self.definition;
         let since_ms = self.withheld_since_ms.take().unwrap_or(round.now_ms);
-        let Some(mut search) = LateSampleSearch::new(rule, round) else {
+        let of_failure =
+            self.gap.as_ref().and_then(|gap| LateSampleSearch::of_failure(rule, gap, round));
+        // An old sample that a failure uncovers can have any value.
+        let may_be_uncovered = of_failure.is_some();
+        let Some(mut search) = of_failure.or_else(|| LateSampleSearch::new(rule, round)) else {
             return Ok(BTreeSet::new());
         };
 
-        // A longer range would still be sparse when the wait ends, and the gap would be all that is gained.
-        let may_be_sparse = search.concerns_range() && rule.facts.window_ms <= WAIT_MS_MAX;
-        // A series that is seldom sampled looks behind too, and must not get gaps from another host's lateness.
-        let may_be_behind =
-            search.follows_pause && (search.concerns_range() || rule.facts.window_ms == 0);
-        if !may_be_sparse && !may_be_behind {
+        let Some(mut doubts) = self.find_doubts(samples, &mut search, round) else {
             return Ok(BTreeSet::new());
-        }
+        };
 
-        let own_names = Vec::from_iter(rule.labels.0.keys().cloned());
-        let mut doubts = BTreeMap::new();
-        for series in samples.iter().map(|sample| &sample.labels).chain(self.written.iter()) {
-            let inputs = series.without(&own_names);
-            if may_be_behind && search.behind_reason(&inputs, round).is_some() {
-                doubts.insert(series.clone(), InputDoubt::Behind);
-            } else if may_be_sparse && search.sparse_reason(&inputs, round).is_some() {
-                doubts.insert(series.clone(), InputDoubt::Sparse);
-            }
-        }
-
-        // A backlog may have arrived between the rule's query and the search.
+        // A backlog may have arrived between the rule's query and the search, but a broker may have failed too.
         if search.awaits_backlog()
-            && let Some(result) = repeat_query_at(rule, round.query_ms, round)
+            && let Some(repeated) = repeat_query_at(rule, round.query_ms, round)
+            && self.is_as_complete(&repeated)
         {
-            *samples = self.rename(result, round)?;
+            *samples = self.rename(repeated.samples, round)?;
         }
 
         // If the last values cannot be read, every sample is stored.
@@ -119,7 +156,7 @@ impl RuleState {
             let explains = |doubt: &InputDoubt| {
                 last_values.get(labels).is_some_and(|last| doubt.may_explain(rule, *last..*value))
             };
-            if !doubts.get(labels).is_some_and(explains) {
+            if !may_be_uncovered && !doubts.get(labels).is_some_and(explains) {
                 doubts.remove(labels);
             }
         }
@@ -132,6 +169,43 @@ impl RuleState {
         }
         samples.retain(|sample| !doubts.contains_key(&sample.labels));
         Ok(doubts.into_keys().collect())
+    }
+
+    /// Returns the new and earlier series whose inputs a pause has affected, or `None` if the rule never waits for that.
+    fn find_doubts(
+        &self,
+        samples: &[RecordedSample],
+        search: &mut LateSampleSearch<'_>,
+        round: &mut EvaluationRound<'_>,
+    ) -> Option<BTreeMap<SeriesLabels, InputDoubt>> {
+        let rule = &*self.definition;
+
+        // A longer range would still be sparse when the wait ends, and the gap would be all that is gained.
+        let may_be_sparse = search.concerns_range() && rule.facts.window_ms <= WAIT_MS_MAX;
+        // A series that is seldom sampled looks behind too, and must not get gaps from another host's lateness.
+        let may_be_behind =
+            search.follows_pause && (search.concerns_range() || rule.facts.window_ms == 0);
+        if !may_be_sparse && !may_be_behind {
+            return None;
+        }
+
+        let own_names = Vec::from_iter(rule.labels.0.keys().cloned());
+        let mut doubts = BTreeMap::new();
+        for series in samples.iter().map(|sample| &sample.labels).chain(self.written.iter()) {
+            let inputs = series.without(&own_names);
+            if may_be_behind && search.behind_reason(&inputs, round).is_some() {
+                doubts.insert(series.clone(), InputDoubt::Behind);
+            } else if may_be_sparse && search.sparse_reason(&inputs, round).is_some() {
+                doubts.insert(series.clone(), InputDoubt::Sparse);
+            }
+        }
+        Some(doubts)
+    }
+
+    /// Returns whether a later answer lacks no more than the rule's own.
+    fn is_as_complete(&self, later: &QueryAnswer) -> bool {
+        let Some(why) = &later.partial_reason else { return true };
+        self.partial_reason().is_some_and(|own| own.contains(why))
     }
 
     /// Gives the result of a recording rule its name and labels.

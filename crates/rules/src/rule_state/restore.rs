@@ -3,6 +3,7 @@
 
 use super::active_alert::{ALERTS_FOR_STATE, ActiveAlert, AlertProvenance, DoubtCause};
 use super::group::RuleGroupState;
+use super::partial_recordings::RecordingDoubt;
 use super::rule::{RESOLUTION, RuleState, stale_marker};
 use super::source::{RecordedSample, RuleDataSource, RuleSettings};
 use crate::alert::ReportedAlert;
@@ -101,6 +102,31 @@ impl InheritedState {
         Self { alerts, ..Self::default() }
     }
 
+    /// After a restart or a failover, nothing tells whether the last recorded samples came from complete answers.
+    /// Their readers wait for the recording rule's first turn.
+    fn doubt_samples_of_predecessor(
+        &self,
+        groups: &[RuleGroupState],
+        now_ms: i64,
+        source: &mut dyn RuleDataSource,
+    ) {
+        let Some(noted) = source.partial_recordings() else { return };
+        noted.forget_old(now_ms);
+
+        let is_reload = !self.rules.is_empty();
+        if is_reload || source.pauses().is_empty() {
+            return;
+        }
+        let rules = groups.iter().flat_map(|group| &group.rules).map(RuleState::definition);
+        for rule in rules.filter(|rule| rule.kind == RuleKind::Recording) {
+            noted.note(
+                rule,
+                RecordingDoubt { since_ms: now_ms, concerns_values: true, has_resumed: false },
+                now_ms,
+            );
+        }
+    }
+
     /// Gives each alert to its rule among `groups`, and ends the series that no rule continues. Returns the
     /// alerts that have ended because no rule would raise them any more.
     pub fn distribute(
@@ -109,6 +135,8 @@ impl InheritedState {
         now_ms: i64,
         source: &mut dyn RuleDataSource,
     ) -> Vec<ReportedAlert> {
+        self.doubt_samples_of_predecessor(groups, now_ms, source);
+
         let mut by_name = HashMap::<String, Vec<SuccessorRule<'_>>>::new();
         for RuleGroupState { rules, settings, group } in groups {
             let is_default = group.file == DEFAULT_RULES_NAME;
@@ -124,6 +152,7 @@ impl InheritedState {
             match namesakes.find(|successor| successor.rule.definition.id == old.definition.id) {
                 Some(successor) => {
                     (successor.rule.written, successor.rule.gap) = (old.written, old.gap);
+                    successor.rule.recording_doubt = old.recording_doubt;
                 }
                 None => ended_series.extend(old.written.iter().cloned()),
             }

@@ -3,7 +3,9 @@
 use super::absent_hosts::{AbsentHosts, NOT_ALWAYS_ON, is_switched_off};
 use super::active_alert::{ActiveAlert, AlertProvenance, BACKLOG_MS, DoubtCause};
 use super::admission::admit;
-use super::evidence::{AbsenceVerdict, DataGap, EvidenceGatherer, RETIRED, has_host_returned};
+use super::data_gap::DataGap;
+use super::evidence::{AbsenceVerdict, EvidenceGatherer, RETIRED, has_host_returned};
+use super::partial_recordings::{PartialInput, RecordingDoubt};
 use super::round::{EvaluationRound, INSTANCE, UP};
 use super::source::RecordedSample;
 use crate::alert_timer::PendingBreaks;
@@ -33,6 +35,8 @@ pub struct RuleState {
     pub(super) withheld_since_ms: Option<i64>,
     /// Whether a recording rule has had a result.
     pub(super) has_recorded: bool,
+    /// Set if its newest samples may lack data that a failed broker has.
+    pub(super) recording_doubt: Option<RecordingDoubt>,
 }
 
 impl RuleState {
@@ -48,6 +52,7 @@ impl RuleState {
             written_ms: None,
             withheld_since_ms: None,
             has_recorded: false,
+            recording_doubt: None,
         }
     }
 
@@ -95,9 +100,14 @@ impl RuleState {
 
     /// Evaluates the rule, adds its changed alerts to the round, and returns the samples to record.
     pub(super) fn evaluate(&mut self, round: &mut EvaluationRound<'_>) -> Vec<RecordedSample> {
+        // Another group may note or end a doubt while the query runs.
+        let input_before = PartialInput::find(&self.definition, round);
         let result = self.query(round);
+        let partial_input = PartialInput::find(&self.definition, round).or(input_before);
+
         if self.definition.kind == RuleKind::Recording {
-            let samples = result.and_then(|samples| self.record_result(samples, round));
+            let samples =
+                result.and_then(|samples| self.record_result(samples, partial_input, round));
             self.last_error = samples.as_ref().err().cloned();
             return samples.unwrap_or_default();
         }
@@ -108,7 +118,7 @@ impl RuleState {
         // A failed rule moves its alerts on too, so that they are marked as unknown.
         let mut alerts = holding.unwrap_or_default();
         admit(&self.definition, &self.alerts, &mut alerts, round);
-        self.advance(alerts, &answered, round);
+        self.advance(alerts, &answered, partial_input.as_ref(), round);
 
         // A group that runs ten times a second need not write to the disk as often. In Prometheus it does.
         let is_fresh =
@@ -122,11 +132,9 @@ impl RuleState {
 
     fn query(&mut self, round: &mut EvaluationRound<'_>) -> Result<Vec<RecordedSample>, String> {
         let answer = round.query_for(&self.definition, self.definition.query())?;
-        // A gap keeps its first time, since the waits for missing data are counted from it.
-        let since_ms = self.gap.as_ref().map_or(round.now_ms, |gap| gap.since_ms.min(round.now_ms));
-        self.gap = answer
-            .partial_reason
-            .map(|why| DataGap { since_ms, reason: format!("the data is partial: {why}") });
+        let before = self.gap.take();
+        self.gap =
+            answer.partial_reason.map(|why| DataGap::after(before.as_ref(), &why, round.now_ms));
         Ok(answer.samples)
     }
 
@@ -210,10 +218,11 @@ impl RuleState {
         &mut self,
         mut alerts: BTreeMap<LabelFingerprint, ActiveAlert>,
         answered: &HashSet<SeriesLabels>,
+        partial_input: Option<&PartialInput>,
         round: &mut EvaluationRound<'_>,
     ) {
         let (rule, now_ms) = (&*self.definition, round.now_ms);
-        let mut evidence = EvidenceGatherer::new(rule, self.gap.as_ref(), answered);
+        let mut evidence = EvidenceGatherer::new(self, partial_input, answered);
         let absent_hosts = AbsentHosts::default();
 
         // An alert that fired before its host was marked as not always on ends below.
@@ -237,6 +246,7 @@ impl RuleState {
             }
         }
 
+        let mut has_new_state = false;
         for (key, before) in self.alerts.iter() {
             if alerts.contains_key(key) {
                 continue;
@@ -261,7 +271,7 @@ impl RuleState {
                 report.ends_ms = Some(now_ms);
                 round.changes.push(report);
             }
-            self.written_ms = None;
+            has_new_state = true;
         }
 
         // It is pending again at once, or the alerts that wait for the host would fire in between.
@@ -275,14 +285,16 @@ impl RuleState {
             if !before.is_some_and(|before| alert.reports_same_as(before)) {
                 round.changes.extend(alert.report(rule, round.settings));
             }
-            // A new state has to show in `ALERTS` at once, not at the next regular write.
-            if before.is_none_or(|before| before.fired_ms != alert.fired_ms) {
-                self.written_ms = None;
-            }
+            has_new_state |= before.is_none_or(|before| before.fired_ms != alert.fired_ms);
         }
-        self.alerts = Arc::new(alerts);
         if let Some(why) = evidence.end_error() {
             self.last_error = Some(why);
+        }
+        self.alerts = Arc::new(alerts);
+
+        // A new state has to show in `ALERTS` at once, not at the next regular write.
+        if has_new_state {
+            self.written_ms = None;
         }
     }
 
@@ -397,6 +409,18 @@ fn fire_if_due(
     if has_host_returned(alert, round) {
         alert.active_ms = now_ms;
         alert.breaks = PendingBreaks::default();
+    }
+
+    // Otherwise a short real fault that follows would complete `for`.
+    if rule.for_ms > 0
+        && alert.held_for_ms(now_ms) == 0
+        && let Some(reason) = evidence
+            .gap_that_may_start(alert, round)
+            .or_else(|| evidence.pause_that_may_start(alert, round))
+    {
+        alert.breaks = PendingBreaks::whole(alert.active_ms);
+        alert.mark_unknown(DoubtCause::Outage, reason, now_ms);
+        return;
     }
 
     let is_due = rule.for_ms <= alert.held_for_ms(now_ms);

@@ -1,9 +1,11 @@
 //! What rules are evaluated with: a source of data, and the settings of the installation.
 
 use super::data_outage::DataOutage;
+use super::partial_recordings::PartialRecordings;
 use crate::labels::LabelSet;
 use crate::log_rules::NO_LOGS;
 use crate::rule_file::{RecordingRules, RuleDefinition};
+use std::sync::Arc;
 use strobe_promql::{QueryOutput, SeriesLabels, SeriesOwners};
 
 /// Answers the queries of rules, and keeps what they record.
@@ -53,6 +55,12 @@ pub trait RuleDataSource {
     /// Returns the recording rules in force, if they are known.
     #[doc(hidden)]
     fn recording_rules(&mut self) -> Option<&RecordingRules> {
+        None
+    }
+
+    /// Returns where recording rules note their doubts, if answers can be partial.
+    #[doc(hidden)]
+    fn partial_recordings(&self) -> Option<Arc<PartialRecordings>> {
         None
     }
 

@@ -75,6 +75,48 @@ fn every_pending_alert_keeps_its_timer_when_the_leader_is_killed() {
     assert_eq!(slow_timers(&first), before);
 }
 
+/// The series are sent once, so those of the killed broker stay out of reach.
+#[test]
+fn what_is_recorded_without_a_broker_neither_resolves_nor_raises_an_alert() {
+    let hook = WebhookReceiver::start();
+    let setup = AlertingSetup { routing: &routing_to(&hook.url()), ..AlertingSetup::default() };
+    let mut all = TestStrobe::start_cluster("partial-recording", setup);
+    wait("copies are off", || all[0].command(&["cluster", "copies", "1"]).is_ok());
+    for strobe in &all {
+        strobe.http.wait_for("/api/strobe/v1/cluster", |overview| {
+            let members = overview["members"].as_array().unwrap();
+            members.iter().all(|member| member["shards"].as_u64() > Some(75))
+        });
+    }
+    for host in 0..60 {
+        let series = Labels::of(&[("__name__", "seldom"), ("instance", &format!("h{host}"))]);
+        all[host % 3].http.write(&[series], 1.0);
+    }
+
+    let rules = "groups:\n- name: g\n  interval: 200ms\n  rules:\n  \
+                 - {record: total, expr: 'sum(last_over_time(seldom[1h]))'}\n  \
+                 - {alert: Whole, expr: total > 59}\n  \
+                 - {alert: Short, expr: total < 60}\n  \
+                 - {alert: Large, expr: max(seldom) / sum(seldom) > 1 / 59.5}\n";
+    let file = format!("{}/total.yml", all[0].folder.text());
+    std::fs::write(&file, rules).unwrap();
+    all[0].command(&["rules", "apply", &file, "--yes"]).unwrap();
+    hook.wait_for("/ops", |message| message.fires("Whole"));
+
+    let leader = all.iter().position(|strobe| has_metric(strobe, "alerting_active 1")).unwrap();
+    all[(leader + 1) % 3].broker.kill();
+    all[leader]
+        .http
+        .wait_for("/api/v1/query?query=count_over_time((total%3C60)[10s:1s])%3E1", |answer| {
+            answer["data"]["result"][0].is_object()
+        });
+
+    pass_a_message(&all[leader], &hook, "Last");
+    assert_told_once(&hook, "Whole");
+    let is_false = |message: &ReceivedMessage| message.fires("Short") || message.fires("Large");
+    assert!(!hook.messages("/ops").iter().any(is_false));
+}
+
 /// The range is empty afterwards, and the sender has yet to repeat what it could not deliver.
 #[test]
 fn a_short_pause_of_the_broker_resolves_no_alert() {

@@ -104,18 +104,20 @@ fn any_broker_answers_for_all() {
         homes = (0..3).map(|at| cluster.sessions(at)).collect::<Vec<usize>>();
         homes.iter().sum::<usize>() == 6
     });
-    println!("agents of each broker: {homes:?}");
     cluster.keep_logs();
     cluster.kill(2);
     let begun = now();
     let (found, warnings) = cluster.query(0, "count by (instance) (node_load1)");
     println!("asked at once: {} hosts after {:?}, {warnings:?}", found.len(), begun.elapsed());
     assert_warns_once(&warnings, "broker 3");
+    assert!(warnings[0].starts_with("\"broker 3 ("), "rules read the id there: {warnings:?}");
 
-    // The query waits for the dead broker's copy. In a cluster this young, there may be none yet.
+    // The query waits for the dead broker's copy. In a cluster this young, there may be none yet, or one that
+    // lacks the first rows, as its warning says.
     let is_copied = warnings[0].contains("answers, and may lack");
-    let wanted = if is_copied { all.len() } else { homes[0] + homes[1] };
-    assert_eq!(found.len(), wanted, "{found:?}, {warnings:?}");
+    let within_reach = homes[0] + homes[1];
+    let most = if is_copied { all.len() } else { within_reach };
+    assert!((within_reach..=most).contains(&found.len()), "{homes:?}, {found:?}, {warnings:?}");
     agents.wait_until_all_are_heard();
     let (found, warnings) = cluster.query(1, "count by (instance) (node_load1)");
     assert_eq!(found.into_keys().collect::<Vec<_>>(), all, "they are taken by others");

@@ -3,6 +3,7 @@
 use super::disk::Disk;
 use super::{broker, judge};
 use crate::support::{Agents, Cluster};
+use nix::sys::signal::Signal;
 use std::cell::RefCell;
 use strobe_tests::pause;
 
@@ -21,7 +22,12 @@ fn cut(name: &str, brokers: usize, cut: usize, times: usize) -> u64 {
     for cycle in 0..times {
         pause(1100 + 170 * cycle as u64);
         cluster.keep_logs();
+
+        // A sync that is under way when ext4 is shut down can report success without having written.
+        cluster.freeze(cut);
         disk.cut_power();
+        cluster.signal(cut, Signal::SIGCONT);
+
         // The machine lives for a while: what it says now is believed, too.
         pause(700);
         cluster.kill(cut);

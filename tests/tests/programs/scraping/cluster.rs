@@ -74,7 +74,18 @@ fn targets_move_between_brokers_without_stale_markers_or_doubled_samples() {
 /// No broker sees the series go, and the one that has their last samples returns only later.
 #[test]
 fn series_that_end_while_their_scraper_is_down_are_not_counted() {
-    let site = ScrapeSite::new("ending");
+    check_series_that_end_unseen("2");
+}
+
+/// The new scraper cannot tell what is left over until the earlier one is back.
+#[test]
+fn series_that_end_while_a_scraper_without_a_copy_is_down_are_not_counted() {
+    check_series_that_end_unseen("1");
+}
+
+fn check_series_that_end_unseen(copies: &str) {
+    let name = format!("scrape-ending-{copies}");
+    let site = ScrapeSite::new(&name);
     let has_ended = Arc::new(AtomicBool::new(false));
     let proxy = mock({
         let has_ended = Arc::clone(&has_ended);
@@ -87,7 +98,8 @@ fn series_that_end_while_their_scraper_is_down_are_not_counted() {
     site.write_jobs(&[format!(
         "job_name: far, proxy_url: 'http://{proxy}', static_configs: [{{targets: {hosts}}}]"
     )]);
-    let mut all = TestStrobe::start_cluster("scrape-ending", &["--prometheus-config", &site.file]);
+    let mut all = TestStrobe::start_cluster(&name, &["--prometheus-config", &site.file]);
+    wait("copies are set", || all[0].command(&["cluster", "copies", copies]).is_ok());
     let client = operator(&all[1]);
     await_scrapers(&client, "far", 30, &[1, 2, 3]);
     await_series(&client, &format!("timestamp(ending) > {}", now_ms() / 1000 + 2), 30);
@@ -95,6 +107,7 @@ fn series_that_end_while_their_scraper_is_down_are_not_counted() {
     all[0].broker.kill();
     has_ended.store(true, Relaxed);
     await_scrapers(&client, "far", 30, &[2, 3]);
+    await_series(&client, &format!("timestamp(m) > {}", now_ms() / 1000 + 3), 30);
     all[0].restart();
     await_scrapers(&client, "far", 30, &[1, 2, 3]);
     await_series(&client, "last_over_time(ending[5m]) unless ending", 30);

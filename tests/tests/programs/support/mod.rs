@@ -352,6 +352,10 @@ impl Cluster {
         self.brokers[at].process.as_ref().expect("it runs").signal(signal);
     }
 
+    pub(crate) fn freeze(&self, at: usize) {
+        self.brokers[at].process.as_ref().expect("it runs").freeze();
+    }
+
     pub(crate) fn restart(&mut self, at: usize) {
         self.brokers[at].begin();
     }

@@ -42,6 +42,7 @@ pub(crate) fn start(parts: &BrokerParts, services: &AlertingServices) -> Result<
         queries: Arc::new(services.queries.with_peers(parts.peers.for_rules())),
         waiting_queries: Arc::clone(&services.queries),
         log_queries: services.log_queries.with_peers(parts.peers.for_rules()),
+        partial_recordings: Arc::default(),
         restarted_at: (parts.logs.stats().entries > 0).then(monotonic),
         writes: Arc::clone(&services.writes),
         rules: Arc::clone(&services.rules),

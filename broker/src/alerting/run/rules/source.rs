@@ -25,7 +25,9 @@ use strobe_rules::default_rules::DEFAULT_RULES_NAME;
 use strobe_rules::labels::LabelSet;
 use strobe_rules::log_rules::{KeywordWatch, query_logs};
 use strobe_rules::rule_file::{RecordingRules, RuleDefinition, RuleGroup};
-use strobe_rules::rule_state::{DataOutage, QueryAnswer, RecordedSample, RuleDataSource};
+use strobe_rules::rule_state::{
+    DataOutage, PartialRecordings, QueryAnswer, RecordedSample, RuleDataSource,
+};
 use strobe_store::RemoteSeries;
 use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, SERIES_LABELS_MAX};
 use strobe_wire::schema::Labels;
@@ -49,6 +51,7 @@ pub(super) struct RuleEnvironment {
     pub(super) registry: HostRegistry,
     pub(super) peers: Arc<AlertPeerService>,
     pub(super) health: BrokerHealth,
+    pub(super) partial_recordings: Arc<PartialRecordings>,
 }
 
 /// The data source of one round. [`Self::flush`] has to be called at its end.
@@ -167,10 +170,7 @@ impl RuleDataSource for BrokerDataSource<'_> {
         // The store logs its own failures, and `ALERTS` is written again within seconds.
         drop(self.flush());
         let answer = self.evaluate(expression, at_ms, left_ms).map_err(|why| self.explain(&why))?;
-        Ok(QueryAnswer {
-            partial_reason: answer.warnings.into_iter().next(),
-            ..QueryAnswer::from_output(answer.output)?
-        })
+        Ok(QueryAnswer::from_output(answer.output)?.with_warnings(answer.warnings))
     }
 
     fn query_logs(
@@ -256,6 +256,10 @@ impl RuleDataSource for BrokerDataSource<'_> {
 
     fn recording_rules(&mut self) -> Option<&RecordingRules> {
         self.rule_set.map(|rule_set| &rule_set.recording_rules)
+    }
+
+    fn partial_recordings(&self) -> Option<Arc<PartialRecordings>> {
+        Some(Arc::clone(&self.environment.partial_recordings))
     }
 
     fn outages(&mut self) -> &[DataOutage] {

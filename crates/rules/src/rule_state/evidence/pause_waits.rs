@@ -26,6 +26,20 @@ impl EvidenceGatherer<'_> {
         self.pause_reason(alert, is_firing, round)
     }
 
+    /// Returns why the timer of a new alert must not start yet: it may be in the result only because of a pause.
+    pub(in crate::rule_state) fn pause_that_may_start(
+        &mut self,
+        alert: &ActiveAlert,
+        round: &mut EvaluationRound<'_>,
+    ) -> Option<String> {
+        let may_be_an_effect =
+            self.may_be_an_effect(alert) || self.rule.facts.grows_on_missing_data;
+        if !may_be_an_effect || self.rule.facts.window_ms == 0 || self.rule.is_logql() {
+            return None;
+        }
+        self.pause_reason(alert, true, round)
+    }
+
     /// Returns why an alert that is due may be in the result only because of a pause.
     pub(super) fn pause_that_may_raise(
         &mut self,

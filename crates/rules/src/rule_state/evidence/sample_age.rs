@@ -1,12 +1,13 @@
 //! Judges by the age of samples whether an answer can be trusted for one alert, when others may be out of reach.
 
-use super::{DataGap, EvidenceGatherer, SETTLE_MS, WINDOW_WAIT_MS_MAX};
+use super::EvidenceGatherer;
 use crate::rule_state::active_alert::ActiveAlert;
+use crate::rule_state::data_gap::{DataGap, SETTLE_MS};
 use crate::rule_state::round::{EvaluationRound, INSTANCE};
 
 impl EvidenceGatherer<'_> {
-    /// Returns whether the data within reach is enough for this alert. A broker may be away for days, while its
-    /// hosts have long been sending to the others.
+    /// Returns whether an alert's host has enough data within reach. A broker may be away for days, while its hosts
+    /// have long been sending to the others.
     pub(super) fn can_see_past(
         &mut self,
         gap: &DataGap,
@@ -18,11 +19,10 @@ impl EvidenceGatherer<'_> {
         }
 
         let facts = &self.rule.facts;
-        let past_window_ms = round.now_ms - gap.since_ms - facts.window_ms.min(WINDOW_WAIT_MS_MAX);
-        if SETTLE_MS <= past_window_ms {
+        if gap.has_settled(self.rule, round.now_ms) {
             return true;
         }
-        if past_window_ms < 0 || self.spans_hosts(alert) {
+        if gap.past_window_ms(self.rule, round.now_ms) < 0 || self.spans_hosts(alert) {
             return false;
         }
 
@@ -101,7 +101,7 @@ impl EvidenceGatherer<'_> {
         facts.window_ms == 0 && facts.metrics.len() == 1 && !facts.has_aggregation
     }
 
-    fn has_sample_since(
+    pub(super) fn has_sample_since(
         &mut self,
         at_ms: i64,
         alert: &ActiveAlert,
@@ -114,7 +114,7 @@ impl EvidenceGatherer<'_> {
     }
 
     /// Returns the time of the newest sample behind an alert, or else of the newest that its host has of that metric.
-    fn newest_sample_s(
+    pub(super) fn newest_sample_s(
         &mut self,
         alert: &ActiveAlert,
         round: &mut EvaluationRound<'_>,
