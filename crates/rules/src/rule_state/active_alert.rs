@@ -96,6 +96,12 @@ impl ActiveAlert {
         self.restored_ms = before.restored_ms;
         self.inherited_ms = before.inherited_ms;
         self.has_new_rule = before.has_new_rule;
+
+        // The first notification may be sent many rounds after the one that made the note.
+        let note = before.annotations.value(MISSING_SAMPLES);
+        if !note.is_empty() && self.annotations.value(MISSING_SAMPLES).is_empty() {
+            self.annotations.set(MISSING_SAMPLES, note);
+        }
     }
 
     /// Returns how much time counts towards `for`.
@@ -133,6 +139,15 @@ impl ActiveAlert {
             .filter(|doubt| doubt.cause == cause)
             .map_or(now_ms, |doubt| doubt.cause_since_ms.min(now_ms));
         self.doubt = Some(AlertDoubt { cause, reason, since_ms, cause_since_ms });
+    }
+
+    /// Ends the doubt about a pending alert. If there is still a reason for it, the alert gets a note.
+    pub(super) fn end_wait(&mut self, remaining_reason: impl FnOnce(&Self) -> Option<String>) {
+        if self.doubt.take().is_some()
+            && let Some(reason) = remaining_reason(self)
+        {
+            self.annotations.set(MISSING_SAMPLES, &format!("Began on incomplete data: {reason}."));
+        }
     }
 
     /// Returns how long the alert has been unknown.
@@ -208,6 +223,8 @@ impl ActiveAlert {
 const UPGRADE_MS: i64 = 600_000;
 /// The series whose value is the time, in seconds, since which an alert's expression has held.
 pub(super) const ALERTS_FOR_STATE: &str = "ALERTS_FOR_STATE";
+/// The annotation of an alert that has begun because its wait for samples reached its limit.
+const MISSING_SAMPLES: &str = "missing_samples";
 /// Outlasts a restart of an agent, and the time that a broker takes to notice a lost host.
 pub(super) const ENDED_SERIES_MS: i64 = 60_000;
 /// After a restart, agents try to connect at least every 8 s, and then send what they have kept.

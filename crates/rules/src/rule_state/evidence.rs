@@ -99,8 +99,9 @@ impl<'a> EvidenceGatherer<'a> {
             return None;
         }
 
-        let may_be_an_effect = self.may_be_an_effect(alert);
-        if may_be_an_effect && let Some(reason) = round.outage_reason(self.rule) {
+        if self.may_be_an_effect(alert)
+            && let Some(reason) = round.outage_reason(self.rule)
+        {
             return Some(reason);
         }
 
@@ -108,7 +109,7 @@ impl<'a> EvidenceGatherer<'a> {
             return Some(reason);
         }
 
-        if let Some(reason) = self.pause_that_may_raise(alert, may_be_an_effect, round) {
+        if let Some(reason) = self.pause_that_may_raise(alert, round) {
             return Some(reason);
         }
 

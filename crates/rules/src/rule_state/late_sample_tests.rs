@@ -5,6 +5,7 @@
 use super::{
     DataOutage, QueryAnswer, RecordedSample, RuleDataSource, RuleGroupState, RuleSettings,
 };
+use crate::alert::ReportedAlert;
 use crate::rehearsal::test_store::{START_MS, file_of};
 use std::ops::Range;
 use strobe_promql::{
@@ -25,6 +26,14 @@ struct Course {
     /// Whether the host's agent is stopped with the broker, as in `strobe up`, and ends its series.
     is_stopped: bool,
     interval_s: i64,
+}
+
+#[derive(Default)]
+struct CourseOutcome {
+    firing: Vec<bool>,
+    reports: Vec<ReportedAlert>,
+    /// The seconds in which a rule says that its data is incomplete.
+    incomplete: Vec<i64>,
 }
 
 struct PausingSource {
@@ -53,8 +62,13 @@ impl RuleDataSource for PausingSource {
 }
 
 impl Course {
-    /// Returns for each second whether the alert fires. `g` is 1 during a fault, `c` adds it up, and `ticks` always grows.
+    /// Returns for each second whether the alert fires.
     fn firing(&self, rule: &str) -> Vec<bool> {
+        self.play(rule).firing
+    }
+
+    /// `g` is 1 during a fault, `c` adds it up, and `ticks` always grows.
+    fn play(&self, rule: &str) -> CourseOutcome {
         let (stored, mut options) = (SeriesOverlay::hiding_store(), ReadOptions::default());
         options.overlay = Some(stored.clone());
         let engine = QueryEngine::new(Store::empty()).with_options(options);
@@ -65,7 +79,7 @@ impl Course {
         let file = file_of(&Vec::from_iter(recording.chain([alerting.as_str()])));
         let mut group = RuleGroupState::new(file.groups[0].clone(), RuleSettings::default());
 
-        let (mut backlog, mut faulty_s, mut firing) = (Vec::new(), 0.0, Vec::new());
+        let (mut backlog, mut faulty_s, mut outcome) = (Vec::new(), 0.0, CourseOutcome::default());
         for second in -30..SECONDS {
             let at_ms = START_MS + second * 1000;
             let gauge = f64::from(self.faults.iter().any(|fault| fault.contains(&second)));
@@ -103,11 +117,14 @@ impl Course {
                     length_ms: (pause.end - pause.start) * 1000,
                     ended_ago_ms: (second - pause.end) * 1000,
                 }));
-                group.evaluate(at_ms, &mut source);
+                outcome.reports.extend(group.evaluate(at_ms, &mut source));
             }
-            firing.push(!group.firing().is_empty());
+            outcome.firing.push(!group.firing().is_empty());
+            if group.rules().iter().any(|rule| rule.partial_reason().is_some()) {
+                outcome.incomplete.push(second);
+            }
         }
-        firing
+        outcome
     }
 
     fn without_pauses(&self) -> Self {
@@ -116,7 +133,8 @@ impl Course {
 }
 
 const SECONDS: i64 = 300;
-const RECORDINGS: [&str; 7] = [
+const RECORDINGS: [&str; 8] = [
+    "record: recorded_count, expr: 'count_over_time(g[21s])'",
     "record: recorded_events, expr: 'increase(c[1m])'",
     "record: recorded_gauge, expr: g",
     "record: recorded_age, expr: 'time() - timestamp(g)'",
@@ -258,6 +276,47 @@ fn pauses_that_keep_coming_delay_a_notification_and_do_not_prevent_it() {
                 assert!(allowed.contains(&found_s), "{rule}, {course:?}: {found_s} s");
             }
         }
+    }
+}
+
+/// There is never a fault: the rate is low only because the broker misses scrapes.
+#[test]
+fn a_wait_that_reaches_its_limit_says_so() {
+    let pauses = Vec::from_iter((30..200).step_by(21).map(|start| start..start + 7));
+    let course = Course::new(vec![-30..SECONDS], pauses);
+    let course = Course { return_s: 0, is_scraped: true, ..course };
+
+    let reports = course.play("expr: 'count_over_time(g[21s]) > 18'").reports;
+    let ends = Vec::from_iter(reports.iter().filter(|report| report.ends_ms.is_some()));
+    assert_eq!(ends.len(), 1);
+    assert_eq!(
+        ends[0].annotations.value("resolution"),
+        "Resolved without evidence of recovery: paused."
+    );
+
+    // The note has to outlast `group_wait`, so every report has it.
+    for rule in ["", ", for: 10s"] {
+        let reports = course.play(&format!("expr: 'count_over_time(g[21s]) < 18'{rule}")).reports;
+        assert!(reports.len() > 1);
+        for report in reports {
+            let note = report.annotations.value("missing_samples");
+            assert_eq!(note, "Began on incomplete data: paused.", "{rule}");
+        }
+    }
+
+    let outcome = course.play("expr: 'recorded_count < 18'");
+    let fired_s = changes(&outcome.firing)[0] as i64;
+    assert!(outcome.incomplete.contains(&fired_s), "{fired_s}: {:?}", outcome.incomplete);
+    assert!(!outcome.incomplete.contains(&(SECONDS - 1)));
+}
+
+#[test]
+fn a_wait_that_ends_with_the_samples_leaves_no_note() {
+    let course = Course::new(vec![0..52, 100..150], vec![50..58, 98..106]);
+    for rule in RULES {
+        let outcome = Course { return_s: 7, ..course.clone() }.play(rule);
+        assert!(outcome.incomplete.is_empty(), "{rule}");
+        assert!(outcome.reports.iter().all(|report| report.annotations.0.is_empty()), "{rule}");
     }
 }
 

@@ -112,6 +112,11 @@ impl<'a> LateSampleSearch<'a> {
         self.rule.facts.window_ms.saturating_add(WAIT_MS_MAX / 2).min(WAIT_MS_MAX)
     }
 
+    /// Returns the reason of the pause that the search is about.
+    pub(super) fn reason(&self) -> Option<String> {
+        self.backlog.as_ref().or(self.hole.as_ref()).map(|pause| pause.reason.clone())
+    }
+
     pub(super) fn awaits_backlog(&self) -> bool {
         self.backlog.is_some() && !self.rule.is_logql()
     }

@@ -150,21 +150,18 @@ impl RuleState {
             *samples = self.rename(repeated.samples, round)?;
         }
 
-        // If the last values cannot be read, every sample is stored.
-        let last_values = if doubts.is_empty() { HashMap::new() } else { last_values(rule, round) };
-        for RecordedSample { labels, value } in samples.iter() {
-            let explains = |doubt: &InputDoubt| {
-                last_values.get(labels).is_some_and(|last| doubt.may_explain(rule, *last..*value))
-            };
-            if !may_be_uncovered && !doubts.get(labels).is_some_and(explains) {
-                doubts.remove(labels);
-            }
+        if !may_be_uncovered {
+            forget_unexplained(&mut doubts, samples, rule, round);
+        }
+        if doubts.is_empty() {
+            return Ok(BTreeSet::new());
         }
 
-        self.withheld_since_ms = (!doubts.is_empty()).then_some(since_ms);
+        self.withheld_since_ms = Some(since_ms);
         // The time counts for all series, so it has room for two pauses that are a range apart.
         let wait_ms_max = search.wait_ms_max().max(2 * rule.facts.window_ms.min(WAIT_MS_MAX));
         if !(0..wait_ms_max).contains(&(round.now_ms - since_ms)) {
+            self.overdue_reason = search.reason();
             return Ok(BTreeSet::new());
         }
         samples.retain(|sample| !doubts.contains_key(&sample.labels));
@@ -205,7 +202,7 @@ impl RuleState {
     /// Returns whether a later answer lacks no more than the rule's own.
     fn is_as_complete(&self, later: &QueryAnswer) -> bool {
         let Some(why) = &later.partial_reason else { return true };
-        self.partial_reason().is_some_and(|own| own.contains(why))
+        self.gap.as_ref().is_some_and(|gap| gap.reason.contains(why))
     }
 
     /// Gives the result of a recording rule its name and labels.
@@ -241,6 +238,29 @@ impl InputDoubt {
         match rule.facts.grows_on_missing_data {
             true => growth > 0.0,
             false => growth < 0.0 && rule.facts.window_ms > 0,
+        }
+    }
+}
+
+/// Removes the doubts about samples whose values missing data does not explain.
+fn forget_unexplained(
+    doubts: &mut BTreeMap<SeriesLabels, InputDoubt>,
+    samples: &[RecordedSample],
+    rule: &RuleDefinition,
+    round: &mut EvaluationRound<'_>,
+) {
+    if doubts.is_empty() {
+        return;
+    }
+
+    // If the last values cannot be read, every sample is stored.
+    let last_values = last_values(rule, round);
+    for RecordedSample { labels, value } in samples {
+        let explains = |doubt: &InputDoubt| {
+            last_values.get(labels).is_some_and(|last| doubt.may_explain(rule, *last..*value))
+        };
+        if !doubts.get(labels).is_some_and(explains) {
+            doubts.remove(labels);
         }
     }
 }

@@ -33,6 +33,8 @@ pub struct RuleState {
     pub(super) written_ms: Option<i64>,
     /// Since when a recording rule has withheld samples after a pause.
     pub(super) withheld_since_ms: Option<i64>,
+    /// Why it would still withhold samples, once that wait has reached its limit.
+    pub(super) overdue_reason: Option<String>,
     /// Whether a recording rule has had a result.
     pub(super) has_recorded: bool,
     /// Set if its newest samples may lack data that a failed broker has.
@@ -51,6 +53,7 @@ impl RuleState {
             written,
             written_ms: None,
             withheld_since_ms: None,
+            overdue_reason: None,
             has_recorded: false,
             recording_doubt: None,
         }
@@ -76,7 +79,7 @@ impl RuleState {
     /// Returns what the data of the last evaluation lacked.
     #[must_use]
     pub fn partial_reason(&self) -> Option<&str> {
-        self.gap.as_ref().map(|gap| gap.reason.as_str())
+        self.gap.as_ref().map(|gap| gap.reason.as_str()).or(self.overdue_reason.as_deref())
     }
 
     /// Returns the hosts that this rule has an alert about, if it is a rule about lost hosts.
@@ -100,6 +103,8 @@ impl RuleState {
 
     /// Evaluates the rule, adds its changed alerts to the round, and returns the samples to record.
     pub(super) fn evaluate(&mut self, round: &mut EvaluationRound<'_>) -> Vec<RecordedSample> {
+        self.overdue_reason = None;
+
         // Another group may note or end a doubt while the query runs.
         let input_before = PartialInput::find(&self.definition, round);
         let result = self.query(round);
@@ -351,7 +356,9 @@ impl RuleState {
             |since_ms: i64| (now_ms - since_ms).max(0) < self.definition.keep_firing_for_ms;
         match verdict {
             AbsenceVerdict::Cleared => {
-                alert.doubt = None;
+                let has_waited = alert.doubt.take().is_some();
+                let remaining_doubt =
+                    has_waited.then(|| evidence.pause_that_may_hide(alert, round));
 
                 // A clock that was set back must not keep it firing until it has caught up.
                 let cleared_ms =
@@ -359,8 +366,12 @@ impl RuleState {
 
                 // The fault may have returned during a restart, in samples that are still with their sender.
                 let backlog_ms = BACKLOG_MS.min(self.definition.keep_firing_for_ms);
-                is_kept(*alert.cleared_ms.insert(cleared_ms))
-                    || alert.was_restored_within(backlog_ms, now_ms)
+                let stays = is_kept(*alert.cleared_ms.insert(cleared_ms))
+                    || alert.was_restored_within(backlog_ms, now_ms);
+                if !stays && let Some(reason) = remaining_doubt.flatten() {
+                    alert.mark_unknown(DoubtCause::Outage, reason, now_ms);
+                }
+                stays
             }
             AbsenceVerdict::Persists => {
                 alert.doubt = None;
@@ -411,23 +422,24 @@ fn fire_if_due(
         alert.breaks = PendingBreaks::default();
     }
 
-    // Otherwise a short real fault that follows would complete `for`.
-    if rule.for_ms > 0
-        && alert.held_for_ms(now_ms) == 0
-        && let Some(reason) = evidence
-            .gap_that_may_start(alert, round)
-            .or_else(|| evidence.pause_that_may_start(alert, round))
-    {
-        alert.breaks = PendingBreaks::whole(alert.active_ms);
-        alert.mark_unknown(DoubtCause::Outage, reason, now_ms);
-        return;
+    if rule.for_ms > 0 && alert.held_for_ms(now_ms) == 0 {
+        // Otherwise a short real fault that follows would complete `for`.
+        let gap = evidence.gap_that_may_start(alert, round);
+        if let Some(reason) = gap.or_else(|| evidence.pause_that_may_start(alert, round)) {
+            alert.breaks = PendingBreaks::whole(alert.active_ms);
+            alert.mark_unknown(DoubtCause::Outage, reason, now_ms);
+            return;
+        }
+        alert.end_wait(|alert| evidence.pause_that_may_start(alert, round));
     }
 
-    let is_due = rule.for_ms <= alert.held_for_ms(now_ms);
-    match is_due.then(|| evidence.reason_to_wait(alert, round)) {
-        Some(Some(reason)) => alert.mark_unknown(DoubtCause::Outage, reason, now_ms),
-        Some(None) => (alert.fired_ms, alert.doubt) = (Some(now_ms), None),
-        None => alert.doubt = None,
+    if alert.held_for_ms(now_ms) < rule.for_ms {
+        alert.doubt = None;
+    } else if let Some(reason) = evidence.reason_to_wait(alert, round) {
+        alert.mark_unknown(DoubtCause::Outage, reason, now_ms);
+    } else {
+        alert.end_wait(|alert| evidence.pause_that_may_raise(alert, round));
+        alert.fired_ms = Some(now_ms);
     }
 }
 

@@ -1,4 +1,7 @@
 //! Decides which alerts wait after a pause, from what the [search](crate::rule_state::late_samples) finds.
+//!
+//! A wait has a limit, which counts from the alert's doubt. So asking again without that doubt tells whether a wait has
+//! ended with the samples or at its limit.
 
 use super::EvidenceGatherer;
 use crate::rule_state::active_alert::ActiveAlert;
@@ -41,15 +44,15 @@ impl EvidenceGatherer<'_> {
     }
 
     /// Returns why an alert that is due may be in the result only because of a pause.
-    pub(super) fn pause_that_may_raise(
+    pub(in crate::rule_state) fn pause_that_may_raise(
         &mut self,
         alert: &ActiveAlert,
-        may_be_an_effect: bool,
         round: &mut EvaluationRound<'_>,
     ) -> Option<String> {
         // Otherwise the samples that are there prove the condition, and a wait could lose a short event.
         let may_have_ended = self.rule.for_ms > 0 && !self.rule.is_logql();
-        let may_be_an_effect = may_be_an_effect || self.rule.facts.grows_on_missing_data;
+        let may_be_an_effect =
+            self.may_be_an_effect(alert) || self.rule.facts.grows_on_missing_data;
         if !may_be_an_effect && !may_have_ended {
             return None;
         }
