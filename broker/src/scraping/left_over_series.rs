@@ -1,10 +1,13 @@
-//! Ends the series that a target lost between its last scrape at another broker, or before a restart, and its first here.
+//! Ends the series of a target that no scrape has seen go, so that they have no stale marker.
 //!
-//! No scrape has seen them go, so they have no stale marker. They are told from other writers' series by time: their last
-//! sample is dated exactly like an earlier `up` of the target.
+//! A target may lose series between its last scrape at another broker, or before a restart, and its first here. It may
+//! also be removed in that time. Such series are told from other writers' by time: their last sample is dated exactly
+//! like an earlier `up` of the target.
+//!
+//! The broker that has those samples may be away, so a search is repeated until all answers are whole. It is given up
+//! after a query's look-back, when the series have ended anyway.
 
-use crate::metrics::query_service::QueryService;
-use crate::metrics::write_service::WriteService;
+use super::ScrapeService;
 use serde_json::Value;
 use std::collections::HashSet;
 use strobe_formats::native_histogram::PART_LABEL;
@@ -12,81 +15,75 @@ use strobe_promql::{CallerHandle, NAME, QueryError, QueryOutput, RawSeries, Seri
 use strobe_store::RemoteSeries;
 use strobe_wire::schema::{Labels, STALE};
 
-/// One search, after a later scrape than the first.
-pub(super) struct LeftOverSearch<'a> {
-    pub(super) queries: &'a QueryService,
-    pub(super) writes: &'a WriteService,
+/// The search for one target.
+#[derive(Debug)]
+pub(super) struct LeftOverSearch {
+    cause: SearchCause,
     /// The labels of the target's `up`.
-    pub(super) up: Labels,
-    /// The time of the first scrape here.
-    pub(super) first_ms: i64,
-    pub(super) at_ms: i64,
+    up: Labels,
+    /// The time of its cause, which the stale markers get.
+    since_ms: i64,
+    due_ms: i64,
+    was_partial: bool,
+    has_failed: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum SearchCause {
+    FirstScrape,
+    Removal,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum SearchProgress {
     Done,
-    /// No scrape of this broker has been stored yet.
-    TooEarly,
+    Unfinished,
 }
 
-impl LeftOverSearch<'_> {
-    pub(super) fn end_series(&self) -> SearchProgress {
-        // After the look-back the series have ended anyway, also if the search has failed.
-        if self.at_ms - self.first_ms >= LOOKBACK_MS {
+/// The queries of one try.
+struct SearchAttempt<'a> {
+    search: &'a LeftOverSearch,
+    service: &'a ScrapeService,
+    at_ms: i64,
+    is_partial: bool,
+}
+
+impl LeftOverSearch {
+    /// The first try comes at the target's next time.
+    pub(super) fn new(cause: SearchCause, up: Labels, since_ms: i64) -> Self {
+        Self { cause, up, since_ms, due_ms: since_ms + 1, was_partial: false, has_failed: false }
+    }
+
+    pub(super) fn has_expired(&self, now_ms: i64) -> bool {
+        now_ms - self.since_ms >= LOOKBACK_MS
+    }
+
+    /// Ends the series that can be found, if a try is due at `at_ms`.
+    pub(super) fn advance(&mut self, service: &ScrapeService, at_ms: i64) -> SearchProgress {
+        if self.has_expired(at_ms) {
             return SearchProgress::Done;
         }
-        self.try_to_end_series().unwrap_or_else(|why| {
-            let instance = self.up.value("instance").unwrap_or_default();
-            log::warn!("series that {instance} has lost may be counted for 5 minutes: {why}");
-            SearchProgress::Done
-        })
-    }
 
-    fn try_to_end_series(&self) -> Result<SearchProgress, String> {
-        let own_up = SeriesLabels::from_pairs(self.up.0.clone());
-        let ups = self
-            .recent_samples(&format!("up{}", self.selector()))
-            .map_err(|why| why.to_string())?;
-        let times = ups.into_iter().find(|up| up.labels == own_up).map(|up| up.times);
-        let (earlier, later): (HashSet<i64>, HashSet<i64>) =
-            times.into_iter().flatten().partition(|at_ms| *at_ms < self.first_ms);
-        if later.is_empty() {
-            return Ok(SearchProgress::TooEarly);
+        // A survivor may have thousands of searches, and none finds more until the failed broker returns.
+        let lacks_broker = || service.roster().others.values().any(|peer| peer.is_silent);
+        if at_ms < self.due_ms || self.was_partial && lacks_broker() {
+            return SearchProgress::Unfinished;
         }
 
-        // Scrapes that are out of reach are left to their broker, which searches when it takes the target back.
-        if !earlier.is_empty() {
-            let markers = self.stale_markers(&earlier).map_err(|why| why.to_string())?;
-            if !markers.is_empty() {
-                self.writes.store_recorded(markers)?;
+        let mut attempt = SearchAttempt { search: self, service, at_ms, is_partial: false };
+        let outcome = attempt.end_series();
+        self.was_partial = attempt.is_partial && outcome == Ok(SearchProgress::Done);
+        match outcome {
+            Ok(progress) if !self.was_partial => return progress,
+            Err(why) if !self.has_failed => {
+                let instance = self.up.value("instance").unwrap_or_default();
+                log::warn!("cannot end the series that {instance} has lost; trying again: {why}");
+                self.has_failed = true;
             }
+            Ok(_) | Err(_) => {}
         }
-        Ok(SearchProgress::Done)
-    }
-
-    /// Returns a marker for each live series whose last sample has one of the times in `earlier`.
-    fn stale_markers(&self, earlier: &HashSet<i64>) -> Result<Vec<RemoteSeries>, QueryError> {
-        // The bucket of a native histogram has no sample while it is empty.
-        let is_part = |labels: &SeriesLabels| !labels.value(PART_LABEL).is_empty();
-        let mut ended = self.recent_samples(&self.selector())?;
-        ended.retain(|it| it.times.last().is_some_and(|at_ms| earlier.contains(at_ms)));
-        ended.retain(|it| !is_part(&it.labels));
-        if ended.is_empty() {
-            return Ok(Vec::new());
-        }
-
-        // A range does not show stale markers, so most of these may have one already.
-        let ended: HashSet<_> = ended.into_iter().map(|series| series.labels).collect();
-        let QueryOutput::Vector(current) = self.query(&self.selector())? else {
-            return Ok(Vec::new());
-        };
-        let unmarked = current.into_iter().filter(|(labels, _)| ended.contains(labels));
-        let markers = unmarked.map(|(labels, _)| RemoteSeries {
-            labels: Labels::new(labels.iter().map(|(name, it)| (name.into(), it.into())).collect()),
-            samples: vec![(self.first_ms, f64::from_bits(STALE))],
-        });
-        Ok(markers.collect())
+        self.due_ms = at_ms + RETRY_MS;
+        SearchProgress::Unfinished
     }
 
     /// Selects all series that have the target's labels.
@@ -95,22 +92,76 @@ impl LeftOverSearch<'_> {
         let matchers = labels.map(|(name, value)| format!("{name}={}", Value::from(&**value)));
         format!("{{{}}}", Vec::from_iter(matchers).join(","))
     }
+}
 
-    fn recent_samples(&self, selector: &str) -> Result<Vec<RawSeries>, QueryError> {
+impl SearchAttempt<'_> {
+    fn end_series(&mut self) -> Result<SearchProgress, String> {
+        let search = self.search;
+        let own_up = SeriesLabels::from_pairs(search.up.0.clone());
+        let ups = self.recent_samples(&format!("up{}", search.selector()));
+        let ups = ups.map_err(|why| why.to_string())?;
+        let times = ups.into_iter().find(|up| up.labels == own_up).map(|up| up.times);
+        let (earlier, later): (HashSet<i64>, HashSet<i64>) =
+            times.into_iter().flatten().partition(|at_ms| *at_ms < search.since_ms);
+
+        // Until a scrape of this broker has been stored, the live series look ended too.
+        if search.cause == SearchCause::FirstScrape && later.is_empty() {
+            return Ok(SearchProgress::Unfinished);
+        }
+
+        if !earlier.is_empty() {
+            let markers = self.stale_markers(&earlier).map_err(|why| why.to_string())?;
+            if !markers.is_empty() {
+                self.service.writes.store_recorded(markers)?;
+            }
+        }
+        Ok(SearchProgress::Done)
+    }
+
+    /// Returns a marker for each live series whose last sample has one of the times in `earlier`.
+    fn stale_markers(&mut self, earlier: &HashSet<i64>) -> Result<Vec<RemoteSeries>, QueryError> {
+        // A range does not show stale markers, so this tells which series still need one.
+        let selector = self.search.selector();
+        let QueryOutput::Vector(current) = self.query(&selector)? else { return Ok(Vec::new()) };
+        if current.is_empty() {
+            return Ok(Vec::new());
+        }
+        let current: HashSet<_> = current.into_iter().map(|(labels, _)| labels).collect();
+
+        // The bucket of a native histogram has no sample while it is empty.
+        let is_left_over = |series: &RawSeries| {
+            series.times.last().is_some_and(|at_ms| earlier.contains(at_ms))
+                && series.labels.value(PART_LABEL).is_empty()
+                && current.contains(&series.labels)
+        };
+        let since_ms = self.search.since_ms;
+        let left_over = self.recent_samples(&selector)?.into_iter().filter(is_left_over);
+        let markers = left_over.map(|series| {
+            let pairs = series.labels.iter().map(|(name, value)| (name.into(), value.into()));
+            let samples = vec![(since_ms, f64::from_bits(STALE))];
+            RemoteSeries { labels: Labels::new(pairs.collect()), samples }
+        });
+        Ok(markers.collect())
+    }
+
+    fn recent_samples(&mut self, selector: &str) -> Result<Vec<RawSeries>, QueryError> {
         match self.query(&format!("{selector}[{LOOKBACK_MS}ms]"))? {
             QueryOutput::Matrix(series) => Ok(series),
             _ => Ok(Vec::new()),
         }
     }
 
-    fn query(&self, expression: &str) -> Result<QueryOutput, QueryError> {
-        self.queries.run(&CallerHandle::default(), |query| {
+    fn query(&mut self, expression: &str) -> Result<QueryOutput, QueryError> {
+        self.service.queries.run(&CallerHandle::default(), |query| {
             let deadline = query.deadline.within(QUERY_MS_MAX);
-            query.engine.instant(expression, self.at_ms, query.limits, deadline)
+            let output = query.engine.instant(expression, self.at_ms, query.limits, deadline)?;
+            self.is_partial |= !query.engine.store().warnings().is_empty();
+            Ok(output)
         })
     }
 }
 
 const LOOKBACK_MS: i64 = 300_000;
+const RETRY_MS: i64 = 10_000;
 /// A worker that waits for a failed broker scrapes nothing meanwhile.
 const QUERY_MS_MAX: u64 = 2_000;

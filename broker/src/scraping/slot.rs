@@ -3,7 +3,7 @@
 use super::ScrapeService;
 use super::body::{BodyLimit, TOO_LARGE};
 use super::client::{KeptConnection, OutgoingRequest, ReceivedResponse};
-use super::left_over_series::{LeftOverSearch, SearchProgress};
+use super::left_over_series::{LeftOverSearch, SearchCause, SearchProgress};
 use super::plan::{JobOrigin, PlannedTarget};
 use crate::metrics::scrape_buffer::ScrapedValue;
 use crate::metrics::series_limits::SeriesHash;
@@ -23,6 +23,8 @@ use strobe_wire::schema::STALE;
 pub(super) struct TargetSlot {
     /// Held for a whole scrape. `None` while this broker does not scrape the target.
     state: Mutex<Option<Box<ScrapeState>>>,
+    /// Set until the series that no scrape here has seen go have been ended.
+    search: Mutex<Option<LeftOverSearch>>,
     pub(super) status: Mutex<TargetStatus>,
 }
 
@@ -37,14 +39,14 @@ struct ScrapeState {
     page_warning: Option<String>,
     /// The target with the labels that its `up` has, if it has more than can be stored.
     narrowed: Option<ScrapeTarget>,
-    /// The time of the first scrape here, until the series that were lost before it have been ended.
-    first_ms: Option<i64>,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct TargetStatus {
     /// Set by the scheduler, and cleared by the end of the scrape.
     pub(super) is_busy: bool,
+    /// Set when the target has left the plan, and is only in the schedule for its search.
+    pub(super) is_removed: bool,
     pub(super) scraped_ms: Option<i64>,
     pub(super) duration: Duration,
     pub(super) samples: usize,
@@ -73,40 +75,47 @@ impl TargetSlot {
     /// Forgets the series without marking them stale: another broker goes on with them.
     pub(super) fn release(&self) {
         *lock(&self.state) = None;
+        *lock(&self.search) = None;
         *lock(&self.status) = TargetStatus::default();
+    }
+
+    /// Returns whether this broker has scraped the target, and so knows its series.
+    pub(super) fn has_scraped(&self) -> bool {
+        lock(&self.state).is_some()
+    }
+
+    pub(super) fn has_search(&self, now_ms: i64) -> bool {
+        lock(&self.search).as_ref().is_some_and(|search| !search.has_expired(now_ms))
     }
 }
 
 impl DueScrape {
     pub(super) fn run(&self, service: &ScrapeService, connection: ConnectionUse) {
+        let status = &self.planned.slot.status;
+        if lock(status).is_removed {
+            self.end_left_over_series(service);
+            lock(status).is_busy = false;
+            return;
+        }
+
         self.scrape(service, connection);
         if connection != ConnectionUse::Refuse {
             self.end_left_over_series(service);
         }
     }
 
-    /// The state is not locked during the search, so that the next scrape does not wait for it.
-    fn end_left_over_series(&self, service: &ScrapeService) {
-        let is_earlier = |first_ms: &mut i64| *first_ms < self.at_ms;
-        let mut state = lock(&self.planned.slot.state);
-        let Some(first_ms) = state.as_mut().and_then(|it| it.first_ms.take_if(is_earlier)) else {
-            return;
-        };
-        let narrowed = state.as_ref().and_then(|it| it.narrowed.as_ref());
-        let up = narrowed.unwrap_or_else(|| self.planned.target()).report_labels("up");
-        drop(state);
+    /// Plans a search for the series of a removed target that this broker does not know.
+    pub(super) fn plan_search_after_removal(&self) {
+        let up = self.planned.target().report_labels("up");
+        let search = LeftOverSearch::new(SearchCause::Removal, up, self.at_ms);
+        *lock(&self.planned.slot.search) = Some(search);
+    }
 
-        let search = LeftOverSearch {
-            queries: &service.queries,
-            writes: &service.writes,
-            up,
-            first_ms,
-            at_ms: self.at_ms,
-        };
-        if search.end_series() == SearchProgress::TooEarly
-            && let Some(state) = lock(&self.planned.slot.state).as_mut()
-        {
-            state.first_ms.get_or_insert(first_ms);
+    /// No lock is held during the search, so that the next scrape does not wait for it.
+    fn end_left_over_series(&self, service: &ScrapeService) {
+        let Some(mut search) = lock(&self.planned.slot.search).take() else { return };
+        if search.advance(service, self.at_ms) == SearchProgress::Unfinished {
+            lock(&self.planned.slot.search).get_or_insert(search);
         }
     }
 
@@ -127,8 +136,12 @@ impl DueScrape {
         let target = narrowed.as_ref().unwrap_or(target);
 
         let mut state = lock(&self.planned.slot.state);
-        let state = state
-            .get_or_insert_with(|| ScrapeState::new(service, target, narrowed.clone(), self.at_ms));
+        let state = state.get_or_insert_with(|| {
+            let up = target.report_labels("up");
+            let search = LeftOverSearch::new(SearchCause::FirstScrape, up, self.at_ms);
+            *lock(&self.planned.slot.search) = Some(search);
+            ScrapeState::new(service, target, narrowed.clone())
+        });
         let response = match own_excess {
             Some(excess) => Err(format!("not scraped: the target has {excess}")),
             None => self.respond(service, state, connection),
@@ -180,6 +193,7 @@ impl DueScrape {
             self.store(service, state, &content, report).or_else(|| state.page_warning.take());
         *lock(&self.planned.slot.status) = TargetStatus {
             is_busy: false,
+            is_removed: false,
             scraped_ms: Some(self.at_ms),
             duration,
             samples: counts.scraped,
@@ -328,7 +342,6 @@ impl ScrapeState {
         service: &ScrapeService,
         target: &ScrapeTarget,
         narrowed: Option<ScrapeTarget>,
-        first_ms: i64,
     ) -> Box<Self> {
         let usual = REPORT_METRICS[..USUAL_REPORT_COUNT].iter();
         service.writes.reserve_series(usual.map(|metric| target.report_labels(metric)));
@@ -339,7 +352,6 @@ impl ScrapeState {
             usual_bytes: 0,
             page_warning: None,
             narrowed,
-            first_ms: Some(first_ms),
         })
     }
 

@@ -1,7 +1,7 @@
 //! Starts each scrape at its time, if the target is this broker's.
 //!
 //! A target that has left the plan stays in the schedule until its next time, and then gets its stale markers. If it is
-//! back by then, it gets none.
+//! back by then, it gets none. It stays longer while a [search](crate::scraping::left_over_series) for its series lasts.
 //!
 //! When the wall clock is set, the next scrape of each target keeps its distance in real time, and the one after it
 //! returns to the target's usual times.
@@ -102,7 +102,12 @@ impl ScrapeScheduler {
     }
 
     /// Returns the scrape if it has to wait.
-    fn start(&self, scrape: DueScrape, roster: &ScraperRoster, now_ms: i64) -> Option<DueScrape> {
+    fn start(
+        &mut self,
+        scrape: DueScrape,
+        roster: &ScraperRoster,
+        now_ms: i64,
+    ) -> Option<DueScrape> {
         let planned = &scrape.planned;
         let is_gone = !self.plan.targets.contains_key(&planned.id);
         let is_own = roster.scraper(planned.id, planned.target().is_local) == Some(roster.me);
@@ -122,9 +127,9 @@ impl ScrapeScheduler {
         }
         drop(status);
 
-        if is_gone && !roster.is_passive && roster.candidates(planned.id).next().is_none() {
-            scrape.retire(&self.service);
-        } else if is_gone || !is_own {
+        if is_gone {
+            self.end(scrape, roster, now_ms);
+        } else if !is_own {
             planned.slot.release();
         } else if self.workers.has_room(is_healthy) {
             return self.workers.start(scrape, self.plan.targets.len());
@@ -136,6 +141,35 @@ impl ScrapeScheduler {
             return Some(scrape);
         }
         None
+    }
+
+    /// Ends the series of a target that has left the plan, unless another broker still has it.
+    fn end(&mut self, scrape: DueScrape, roster: &ScraperRoster, now_ms: i64) {
+        let planned = scrape.planned.clone();
+        let is_unclaimed = !roster.is_passive && roster.candidates(planned.id).next().is_none();
+        let was_removed = lock(&planned.slot.status).is_removed;
+
+        if !was_removed {
+            if is_unclaimed && planned.slot.has_scraped() {
+                scrape.retire(&self.service);
+            } else {
+                // Its scraper may have failed, or may see it go only after it has handed it over.
+                planned.slot.release();
+                if roster.is_scraper_or_successor(planned.id) {
+                    scrape.plan_search_after_removal();
+                }
+            }
+            lock(&planned.slot.status).is_removed = true;
+        }
+
+        if planned.slot.has_search(now_ms) {
+            self.add(planned, now_ms);
+
+            // A failed broker claims its targets for some more seconds, and the next try will do if no worker is free.
+            if was_removed && is_unclaimed && self.workers.has_room(false) {
+                drop(self.workers.start(scrape, self.plan.targets.len()));
+            }
+        }
     }
 }
 

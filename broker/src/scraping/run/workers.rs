@@ -51,7 +51,7 @@ impl ScrapeWorkers {
         drop(pool);
 
         // Ids are uniform, so this picks about as many targets as there are sockets.
-        let is_kept = scrape.planned.id.0 % (target_count as u64) < self.sockets_max as u64;
+        let is_kept = scrape.planned.id.0 % (target_count.max(1) as u64) < self.sockets_max as u64;
         let connection = if is_kept { ConnectionUse::Keep } else { ConnectionUse::Close };
         lock(&scrape.planned.slot.status).is_busy = true;
         let sent =

@@ -51,6 +51,10 @@ impl TargetId {
         let offset_ms = self.0.cast_signed().rem_euclid(interval_ms);
         after_ms + interval_ms - (after_ms - offset_ms).rem_euclid(interval_ms)
     }
+
+    fn weight_of(self, broker: u64) -> u64 {
+        xxh3_64_with_seed(&broker.to_le_bytes(), self.0)
+    }
 }
 
 impl ScraperRoster {
@@ -65,9 +69,16 @@ impl ScraperRoster {
         }
 
         // Rendezvous hashing: when a broker comes or goes, only its own share moves.
-        self.candidates(id)
-            .chain(me)
-            .max_by_key(|broker| xxh3_64_with_seed(&broker.to_le_bytes(), id.0))
+        self.candidates(id).chain(me).max_by_key(|broker| id.weight_of(*broker))
+    }
+
+    /// Returns whether this broker would scrape a target that all know, now or after the failure of its scraper.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_scraper_or_successor(&self, id: TargetId) -> bool {
+        let responding = self.others.iter().filter(|(_, peer)| !peer.is_silent);
+        let ahead = responding.filter(|(broker, _)| id.weight_of(**broker) > id.weight_of(self.me));
+        !self.is_passive && ahead.count() < 2
     }
 
     /// Returns the other brokers that could scrape a target now.

@@ -3,6 +3,7 @@
 use super::support::{ScrapeSite, await_series, job, mock, operator, page, query, respond};
 use crate::access::client::{HttpClient, now_ms};
 use crate::access::support::TestStrobe;
+use nix::sys::signal::Signal;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -74,44 +75,98 @@ fn targets_move_between_brokers_without_stale_markers_or_doubled_samples() {
 /// No broker sees the series go, and the one that has their last samples returns only later.
 #[test]
 fn series_that_end_while_their_scraper_is_down_are_not_counted() {
-    check_series_that_end_unseen("2");
+    let mut cluster = EndingCluster::start("ending", "2");
+    cluster.end_series_unseen();
+    cluster.all[0].restart();
+    await_scrapers(&cluster.client, "far", 30, &[1, 2, 3]);
+    cluster.await_end_of("ending");
+    await_series(&cluster.client, "m", 30);
 }
 
-/// The new scraper cannot tell what is left over until the earlier one is back.
+/// The new scraper cannot tell what is left over until the earlier one is back, which does not take the targets back.
 #[test]
 fn series_that_end_while_a_scraper_without_a_copy_is_down_are_not_counted() {
-    check_series_that_end_unseen("1");
+    let mut cluster = EndingCluster::start("ending-uncopied", "1");
+    cluster.end_series_unseen();
+    assert!(query(&cluster.client, "last_over_time(ending[5m])").len() < 30, "no copy answers");
+
+    // The others do not read the file again.
+    cluster.site.write_jobs(&[job("other", &page("l 1"), "")]);
+    cluster.all[0].restart();
+    cluster.await_end_of("ending");
+    await_series(&cluster.client, "m", 30);
 }
 
-fn check_series_that_end_unseen(copies: &str) {
-    let name = format!("scrape-ending-{copies}");
-    let site = ScrapeSite::new(&name);
-    let has_ended = Arc::new(AtomicBool::new(false));
-    let proxy = mock({
-        let has_ended = Arc::clone(&has_ended);
-        move |_, stream| {
-            let body = if has_ended.load(Relaxed) { "m 1\n" } else { "m 1\nending 1\n" };
-            respond(stream, "200 OK", body)
-        }
-    });
-    let hosts: Value = (0..30).map(|at| format!("h{at}.invalid")).collect();
-    site.write_jobs(&[format!(
-        "job_name: far, proxy_url: 'http://{proxy}', static_configs: [{{targets: {hosts}}}]"
-    )]);
-    let mut all = TestStrobe::start_cluster(&name, &["--prometheus-config", &site.file]);
-    wait("copies are set", || all[0].command(&["cluster", "copies", copies]).is_ok());
-    let client = operator(&all[1]);
-    await_scrapers(&client, "far", 30, &[1, 2, 3]);
-    await_series(&client, &format!("timestamp(ending) > {}", now_ms() / 1000 + 2), 30);
+/// No other broker has scraped them yet, so none knows their series.
+#[test]
+fn targets_that_are_removed_while_their_scraper_is_down_are_not_counted() {
+    for copies in ["2", "1"] {
+        let mut cluster = EndingCluster::start(&format!("removed-{copies}"), copies);
+        cluster.all[0].broker.kill();
+        cluster.site.write_jobs(&[job("other", &page("l 1"), "")]);
+        cluster.all[1..].iter().for_each(|strobe| strobe.broker.signal(Signal::SIGHUP));
 
-    all[0].broker.kill();
-    has_ended.store(true, Relaxed);
-    await_scrapers(&client, "far", 30, &[2, 3]);
-    await_series(&client, &format!("timestamp(m) > {}", now_ms() / 1000 + 3), 30);
-    all[0].restart();
-    await_scrapers(&client, "far", 30, &[1, 2, 3]);
-    await_series(&client, "last_over_time(ending[5m]) unless ending", 30);
-    await_series(&client, "m", 30);
+        cluster.client.wait_for("targets", |list| list["pools"]["far"].is_null());
+        if copies == "1" {
+            cluster.all[0].restart();
+        }
+        cluster.await_end_of("ending");
+        cluster.await_end_of("up{job='far'}");
+    }
+}
+
+/// Three brokers that have scraped `m` and `ending` of 30 targets.
+struct EndingCluster {
+    all: Vec<TestStrobe>,
+    client: HttpClient,
+    has_ending: Arc<AtomicBool>,
+    site: ScrapeSite,
+}
+
+impl EndingCluster {
+    fn start(name: &str, copies: &str) -> Self {
+        let site = ScrapeSite::new(name);
+        let has_ending = Arc::new(AtomicBool::new(false));
+        let proxy = mock({
+            let has_ending = Arc::clone(&has_ending);
+            move |_, stream| {
+                let body = if has_ending.load(Relaxed) { "m 1\nending 1\n" } else { "m 1\n" };
+                respond(stream, "200 OK", body)
+            }
+        });
+        let hosts: Value = (0..30).map(|at| format!("h{at}.invalid")).collect();
+        site.write_jobs(&[format!(
+            "job_name: far, proxy_url: 'http://{proxy}', static_configs: [{{targets: {hosts}}}]"
+        )]);
+
+        let name = format!("cluster-{name}");
+        let all = Vec::from(TestStrobe::start_cluster(&name, &["--prometheus-config", &site.file]));
+        wait("copies are set", || all[0].command(&["cluster", "copies", copies]).is_ok());
+        let client = operator(&all[1]);
+        await_scrapers(&client, "far", 30, &[1, 2, 3]);
+
+        // Each broker scraped all targets while it was alone, and must not have the series from that time.
+        await_series(&client, &format!("timestamp(m) > {}", now_ms() / 1000 + 2), 30);
+        has_ending.store(true, Relaxed);
+        await_series(&client, &format!("timestamp(ending) > {}", now_ms() / 1000 + 3), 30);
+        Self { all, client, has_ending, site }
+    }
+
+    /// Kills the first broker, and waits until the others have scraped its targets without `ending` several times.
+    fn end_series_unseen(&mut self) {
+        self.all[0].broker.kill();
+        self.has_ending.store(false, Relaxed);
+        await_scrapers(&self.client, "far", 30, &[2, 3]);
+        await_series(&self.client, &format!("timestamp(m) > {}", now_ms() / 1000 + 3), 30);
+    }
+
+    fn await_end_of(&self, selector: &str) {
+        await_series(
+            &self.client,
+            &format!("last_over_time({selector}[5m]) unless {selector}"),
+            30,
+        );
+    }
 }
 
 #[test]
