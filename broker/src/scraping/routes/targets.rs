@@ -117,7 +117,9 @@ pub(super) fn ids_to_peer(
 ) -> Result<ApiResponse, ServiceError> {
     let plan = call.services.plan();
     let ids = match &plan {
-        _ if call.services.path.is_none() || lock(&call.services.membership).is_leaving => &[][..],
+        _ if !call.services.is_configured() || lock(&call.services.membership).is_leaving => {
+            &[][..]
+        }
         Some(plan) => &plan.encoded_ids,
         None => return Err(ServiceError::unavailable("discovery has not finished")),
     };

@@ -4,7 +4,7 @@ use super::support::{ScrapeSite, await_series, job, mock, operator, page, query,
 use crate::access::client::{HttpClient, now_ms};
 use crate::access::support::TestStrobe;
 use nix::sys::signal::Signal;
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -177,4 +177,28 @@ fn a_broker_without_the_file_gets_no_targets_and_lists_all() {
     let client = operator(&all[2]);
     await_series(&client, &format!("timestamp(m) > {}", now_ms() / 1000 + 2), 30);
     await_scrapers(&client, "far", 30, &[1]);
+}
+
+/// Otherwise each broker would believe that it alone knows them.
+#[test]
+fn targets_from_kubernetes_are_shared_without_a_prometheus_yml() {
+    let site = ScrapeSite::new("generated");
+    let server = format!("http://{}", mock(|_, stream| respond(stream, "403 Forbidden", "")));
+    let config = json!({
+        "current-context": "c",
+        "contexts": [{"name": "c", "context": {"cluster": "k", "user": "u"}}],
+        "clusters": [{"name": "k", "cluster": {"server": server}}],
+        "users": [{"name": "u", "user": {"token": "t"}}],
+    });
+    site.write("kubeconfig", &config.to_string());
+    let kubeconfig = format!("broker.kubernetes.kubeconfig={}/kubeconfig", site.folder.text());
+    let args = ["--set", &kubeconfig, "--set", "broker.kubernetes.pod_states=true"];
+    let all = TestStrobe::start_cluster("scrape-generated", &args);
+    let key = all[0].create_key("all", "operator", "");
+
+    wait("all name the same scraper", || {
+        let scrapers = all.iter().map(|strobe| strobe.with_key(&key).json("targets"));
+        let scrapers = scrapers.map(|list| list["targets"][0]["broker"].as_u64());
+        matches!(Vec::from_iter(BTreeSet::from_iter(scrapers))[..], [Some(_)])
+    });
 }
