@@ -14,7 +14,7 @@ use crate::peers::PeerClient;
 use crate::settings::config::BrokerConfig;
 use crate::system::clock::wall_ms;
 use crate::system::threads::lock;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
@@ -66,6 +66,8 @@ pub(super) struct GeneratedConfig {
 pub(super) struct ScraperMembership {
     pub(super) roster: Arc<ScraperRoster>,
     pub(super) is_leaving: bool,
+    /// How many targets of each silent broker no other scrapes.
+    pub(super) unscraped: BTreeMap<u64, usize>,
 }
 
 impl ScrapeService {
@@ -86,7 +88,11 @@ impl ScrapeService {
             kubernetes,
             generated: Mutex::new(GeneratedConfig { rule_files, ..GeneratedConfig::default() }),
             plan: Mutex::default(),
-            membership: Mutex::new(ScraperMembership { roster, is_leaving: false }),
+            membership: Mutex::new(ScraperMembership {
+                roster,
+                is_leaving: false,
+                unscraped: BTreeMap::new(),
+            }),
             metadata: Mutex::default(),
             started_ms: wall_ms(),
             skipped_at_ms: AtomicI64::new(0),
@@ -153,6 +159,18 @@ impl ScrapeService {
             Some(format!("job {name:?}: {}", plan.pools.get(name)?.discovery_error()?))
         });
         troubles.take(SHOWN_MAX).collect()
+    }
+
+    /// Returns a warning for each failed broker that has left targets without a scraper. Its copy has no new samples.
+    pub(crate) fn unscraped_warnings(&self) -> Vec<String> {
+        let unscraped = lock(&self.membership).unscraped.clone();
+        let warnings = unscraped.into_iter().filter_map(|(id, count)| {
+            let address = self.peers.members().remove(&id)?;
+            Some(format!(
+                "broker {id} ({address}) has failed, and no other scrapes {count} of its targets"
+            ))
+        });
+        warnings.collect()
     }
 
     pub(super) fn plan(&self) -> Option<Arc<ScrapePlan>> {

@@ -104,10 +104,9 @@ impl DueScrape {
         }
     }
 
-    /// Plans a search for the series of a removed target that this broker does not know.
-    pub(super) fn plan_search_after_removal(&self) {
-        let up = self.planned.target().report_labels("up");
-        let search = LeftOverSearch::new(SearchCause::Removal, up, self.at_ms);
+    /// Plans a search for the series of `target` that this broker does not know.
+    pub(super) fn plan_search(&self, cause: SearchCause, target: &ScrapeTarget) {
+        let search = LeftOverSearch::new(cause, target.report_labels("up"), self.at_ms);
         *lock(&self.planned.slot.search) = Some(search);
     }
 
@@ -137,9 +136,7 @@ impl DueScrape {
 
         let mut state = lock(&self.planned.slot.state);
         let state = state.get_or_insert_with(|| {
-            let up = target.report_labels("up");
-            let search = LeftOverSearch::new(SearchCause::FirstScrape, up, self.at_ms);
-            *lock(&self.planned.slot.search) = Some(search);
+            self.plan_search(SearchCause::FirstScrape, target);
             ScrapeState::new(service, target, narrowed.clone())
         });
         let response = match own_excess {
@@ -170,12 +167,7 @@ impl DueScrape {
             state.usual_bytes = body_bytes;
             Ok(content)
         });
-        let error = match &content {
-            Ok(content) => {
-                content.oversized.first().map(|it| self.explain_oversized(it, &label_limit))
-            }
-            Err(why) => Some(why.clone()),
-        };
+        let error = self.error_of(content.as_ref(), &label_limit);
         let content = content.unwrap_or_else(|_| state.end_series());
 
         let duration = monotonic() - started_at;
@@ -192,15 +184,27 @@ impl DueScrape {
         let warning =
             self.store(service, state, &content, report).or_else(|| state.page_warning.take());
         *lock(&self.planned.slot.status) = TargetStatus {
-            is_busy: false,
-            is_removed: false,
             scraped_ms: Some(self.at_ms),
             duration,
             samples: counts.scraped,
             error,
             warning,
             metadata,
+            ..TargetStatus::default()
         };
+    }
+
+    fn error_of(
+        &self,
+        content: Result<&ScrapeContent<'_, SeriesHash>, &String>,
+        label_limit: LabelLimit<'_>,
+    ) -> Option<String> {
+        match content {
+            Ok(content) => {
+                content.oversized.first().map(|line| self.explain_oversized(line, label_limit))
+            }
+            Err(why) => Some(why.clone()),
+        }
     }
 
     fn explain_oversized(&self, line: &[u8], label_limit: LabelLimit<'_>) -> String {

@@ -1,4 +1,4 @@
-//! The threads of scraping. None runs unless there is something to scrape.
+//! The threads of scraping. Only the survey of the other brokers runs if there is nothing to scrape.
 
 mod generated;
 mod roster;
@@ -19,6 +19,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub(crate) fn start(parts: &BrokerParts, service: &Arc<ScrapeService>) -> Result<(), BrokerError> {
+    let mut survey = RosterSurvey::new(Arc::clone(service), Arc::clone(&parts.plane));
+    parts.threads.repeat("strobe-scrapers", move || survey.turn())?;
+
     if !service.is_configured() {
         return Ok(());
     }
@@ -38,9 +41,6 @@ pub(crate) fn start(parts: &BrokerParts, service: &Arc<ScrapeService>) -> Result
         update_plan(&shared, &mut sources);
         DISCOVER_EVERY
     })?;
-
-    let mut survey = RosterSurvey::new(Arc::clone(service), Arc::clone(&parts.plane));
-    parts.threads.repeat("strobe-scrapers", move || survey.turn())?;
 
     let mut scheduler = ScrapeScheduler::new(Arc::clone(service));
     parts.threads.repeat("strobe-schedule", move || scheduler.turn())?;

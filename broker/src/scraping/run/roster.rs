@@ -1,6 +1,9 @@
 //! Asks the other brokers which targets they can scrape. A list is sent only when it has changed.
+//!
+//! A broker with nothing to scrape asks too, since its rules have to know when a failure leaves targets unscraped.
 
 use crate::cluster::run::PlaneHandle;
+use crate::scraping::plan::ScrapePlan;
 use crate::scraping::service::ScraperMembership;
 use crate::scraping::{ScrapeService, TARGET_IDS_PATH};
 use crate::system::clock::{elapsed_ms, monotonic};
@@ -25,6 +28,9 @@ pub(super) struct RosterSurvey {
 
 struct SurveyedPeer {
     targets: PeerTargets,
+    /// Those of its targets that no other broker has been seen to know, sorted. Its last list alone would not do: the
+    /// others go on to drop targets after it has failed.
+    unshared: Vec<TargetId>,
     digest: u64,
     heard_at: Instant,
 }
@@ -58,7 +64,8 @@ impl RosterSurvey {
         for (id, peer) in &mut self.others {
             answers.remove(id).flatten().inspect(|answer| peer.read(answer));
             let is_silent = elapsed_ms(peer.heard_at) > SILENCE_MS_MAX;
-            if is_silent && !peer.targets.is_silent && !self.is_leaving {
+            let is_news = is_silent && !peer.targets.is_silent;
+            if is_news && !self.is_leaving && self.service.is_configured() {
                 log::warn!(
                     "broker {id} is not responding; the others take over its scrape targets, except those on loopback"
                 );
@@ -77,8 +84,33 @@ impl RosterSurvey {
             is_passive: self.is_leaving || !self.has_heard_all,
             others,
         });
-        *lock(&self.service.membership) = ScraperMembership { roster, is_leaving: self.is_leaving };
-        SURVEY_EVERY
+        let plan = self.service.plan().unwrap_or_default();
+        self.forget_shared_targets(&roster, &plan);
+
+        let unscraped = self.count_unscraped(&roster, &plan);
+        *lock(&self.service.membership) =
+            ScraperMembership { roster, is_leaving: self.is_leaving, unscraped };
+        if self.service.is_configured() { SURVEY_EVERY } else { IDLE_SURVEY_EVERY }
+    }
+
+    fn forget_shared_targets(&mut self, roster: &ScraperRoster, plan: &ScrapePlan) {
+        for (broker, peer) in &mut self.others {
+            peer.unshared.retain(|id| {
+                !plan.targets.contains_key(id)
+                    && roster.candidates(*id).all(|candidate| candidate == *broker)
+            });
+        }
+    }
+
+    /// Counts the targets of each silent broker that no other takes over: those on loopback, and those only it knows.
+    fn count_unscraped(&self, roster: &ScraperRoster, plan: &ScrapePlan) -> BTreeMap<u64, usize> {
+        let silent = self.others.iter().filter(|(_, peer)| peer.targets.is_silent);
+        let counts = silent.map(|(broker, peer)| {
+            let local = plan.targets.values().filter(|planned| planned.target().is_local);
+            let left = local.filter(|planned| roster.scraper(planned.id, true) == Some(*broker));
+            (*broker, left.count() + peer.unshared.len())
+        });
+        counts.filter(|(_, count)| *count > 0).collect()
     }
 
     fn follow_members(&mut self) -> Option<()> {
@@ -96,6 +128,7 @@ impl RosterSurvey {
         for id in stages.into_keys() {
             self.others.entry(id).or_insert_with(|| SurveyedPeer {
                 targets: PeerTargets::default(),
+                unshared: Vec::new(),
                 digest: 0,
                 heard_at: monotonic(),
             });
@@ -116,13 +149,21 @@ impl SurveyedPeer {
         self.heard_at = monotonic();
         if let Some(bytes) = ids {
             self.digest = xxh3_64(bytes);
-            self.targets.ids = Some(
-                bytes.as_chunks().0.iter().map(|id| TargetId(u64::from_le_bytes(*id))).collect(),
-            );
+            let ids: Arc<[TargetId]> =
+                bytes.as_chunks().0.iter().map(|id| TargetId(u64::from_le_bytes(*id))).collect();
+
+            // A new target counts as unshared until it is seen elsewhere.
+            let before = self.targets.ids.as_deref().unwrap_or_default();
+            let is_unshared = |id: &TargetId| {
+                before.binary_search(id).is_err() || self.unshared.binary_search(id).is_ok()
+            };
+            self.unshared = ids.iter().copied().filter(is_unshared).collect();
+            self.targets.ids = Some(ids);
         }
     }
 }
 
 const SURVEY_EVERY: Duration = Duration::from_millis(250);
+const IDLE_SURVEY_EVERY: Duration = Duration::from_secs(2);
 const ANSWER_MS_MAX: u64 = 2_000;
 const SILENCE_MS_MAX: u64 = 5_000;

@@ -8,6 +8,7 @@
 
 use super::workers::ScrapeWorkers;
 use crate::scraping::ScrapeService;
+use crate::scraping::left_over_series::SearchCause;
 use crate::scraping::plan::{PlannedTarget, ScrapePlan};
 use crate::scraping::slot::{ConnectionUse, DueScrape};
 use crate::system::clock::{elapsed_ms, monotonic, wall_ms};
@@ -156,7 +157,7 @@ impl ScrapeScheduler {
                 // Its scraper may have failed, or may see it go only after it has handed it over.
                 planned.slot.release();
                 if roster.is_scraper_or_successor(planned.id) {
-                    scrape.plan_search_after_removal();
+                    scrape.plan_search(SearchCause::Removal, planned.target());
                 }
             }
             lock(&planned.slot.status).is_removed = true;

@@ -1,7 +1,7 @@
 //! `rule_files` and `alerting`, with a real Alertmanager.
 
-use super::support::{ScrapeSite, await_text, operator};
-use crate::access::client::HttpClient;
+use super::support::{ScrapeSite, await_series, await_text, job, operator, page};
+use crate::access::client::{HttpClient, now_ms};
 use crate::access::support::{StrobeSetup, TestStrobe};
 use serde_json::json;
 use strobe_tests::{Folder, pause, run};
@@ -82,4 +82,51 @@ fn nothing_is_forwarded_with_an_alertmanager_config_or_from_a_restored_backup() 
     assert_eq!(alertmanager.json("/api/v2/alerts"), json!([]));
     restored.command(&["alerts", "resume"]).expect("it resumes");
     await_text(&alertmanager, "/api/v2/alerts", "First");
+}
+
+/// The copy of the failed broker answers, so the answers look whole. But nobody takes new samples of its target.
+#[test]
+fn an_alert_stays_while_no_broker_scrapes_its_target() {
+    check_alert_of_unscraped_target("loopback", |name, args| TestStrobe::start_cluster(name, args));
+}
+
+#[test]
+fn an_alert_stays_while_the_only_broker_with_the_file_is_down() {
+    check_alert_of_unscraped_target("sole", |name, args| {
+        TestStrobe::start(name, args).into_cluster(name)
+    });
+}
+
+fn check_alert_of_unscraped_target(name: &str, start: impl Fn(&str, &[&str]) -> [TestStrobe; 3]) {
+    let site = ScrapeSite::new(name);
+    let jobs = job("local", &page("trouble 1"), "");
+    site.write(
+        "prometheus.yml",
+        &format!(
+            "global: {{scrape_interval: 1s, evaluation_interval: 1s}}\n\
+             rule_files: ['*.rules']\nscrape_configs: [{{{jobs}}}]"
+        ),
+    );
+    write_rule(&site, "Trouble", "max_over_time(trouble[5s]) > 0");
+    let mut all = start(&format!("unscraped-{name}"), &["--prometheus-config", &site.file]);
+    let client = operator(&all[1]);
+    await_text(&client, "/api/v1/alerts", "firing");
+    await_series(&client, &format!("timestamp(trouble) > {}", now_ms() / 1000 + 4), 1);
+
+    // The first reason is about the last samples of the broker, and goes when its copy is trusted.
+    all[0].broker.kill();
+    let reason = "partial: broker 1 (";
+    let alerts = client.wait_for("/api/v1/alerts", |alerts| {
+        let text = alerts.to_string();
+        let is_settled = !text.contains("is not connected") && !text.contains("did not respond");
+        text.contains(reason) && is_settled || alerts["data"]["alerts"] == json!([])
+    });
+    let text = alerts.to_string();
+    assert!(text.contains("has failed, and no other scrapes 1 of its targets"), "{text}");
+
+    all[0].restart();
+    client.wait_for("/api/v1/alerts", |alerts| {
+        let text = alerts.to_string();
+        text.contains("firing") && !text.contains("partial")
+    });
 }

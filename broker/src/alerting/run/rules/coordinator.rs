@@ -50,6 +50,7 @@ pub(crate) fn start(parts: &BrokerParts, services: &AlertingServices) -> Result<
         plane: Arc::clone(&parts.plane),
         registry: parts.registry.clone(),
         peers: Arc::clone(&services.alert_peers),
+        scraping: Arc::clone(&services.scraping),
         health: parts.health.clone(),
     };
     let ((jobs, job_queue), (event_sender, events)) = (channel(), channel());

@@ -9,6 +9,7 @@ use crate::cluster::run::PlaneHandle;
 use crate::logs::query_service::{LogQueryCaller, LogQueryService};
 use crate::metrics::query_service::QueryService;
 use crate::metrics::write_service::WriteService;
+use crate::scraping::ScrapeService;
 use crate::storage::registry::HostRegistry;
 use crate::system::broker_health::BrokerHealth;
 use crate::system::clock::{elapsed_ms, monotonic};
@@ -50,6 +51,7 @@ pub(super) struct RuleEnvironment {
     pub(super) namespace_scopes: Arc<[LabelScope]>,
     pub(super) registry: HostRegistry,
     pub(super) peers: Arc<AlertPeerService>,
+    pub(super) scraping: Arc<ScrapeService>,
     pub(super) health: BrokerHealth,
     pub(super) partial_recordings: Arc<PartialRecordings>,
 }
@@ -169,7 +171,9 @@ impl RuleDataSource for BrokerDataSource<'_> {
 
         // The store logs its own failures, and `ALERTS` is written again within seconds.
         drop(self.flush());
-        let answer = self.evaluate(expression, at_ms, left_ms).map_err(|why| self.explain(&why))?;
+        let mut answer =
+            self.evaluate(expression, at_ms, left_ms).map_err(|why| self.explain(&why))?;
+        answer.warnings.extend(self.environment.scraping.unscraped_warnings());
         Ok(QueryAnswer::from_output(answer.output)?.with_warnings(answer.warnings))
     }
 
