@@ -141,6 +141,13 @@ impl PeerClient {
         state.locations = Arc::new(locations);
     }
 
+    /// Returns for how long the newest of those copies has answered that may lack what their brokers stored last.
+    pub(crate) fn inexact_stand_in_ms(&self) -> Option<u64> {
+        let state = self.lock();
+        let inexact = state.locations.stand_ins.iter().filter(|(_, route)| !route.is_exact);
+        inexact.map(|(origin, _)| elapsed_ms(state.stand_ins_since[origin])).min()
+    }
+
     /// Notes that nobody has answered for a member. Returns whether its copy may be about to, so that a query should
     /// wait. The time counts for all queries together, so a member that stays away delays only the first ones.
     pub(super) fn awaits_handover(&self, member: u64) -> bool {

@@ -26,6 +26,8 @@ pub(super) struct EvidenceGatherer<'a> {
     is_default: bool,
     gap: Option<&'a DataGap>,
     partial_input: Option<&'a PartialInput>,
+    /// Set after a failure that may have cost the newest samples.
+    lost: Option<LateSampleSearch<'a>>,
     /// The series of the rule's answer without their name.
     answered: &'a HashSet<SeriesLabels>,
     answers: HashMap<String, Result<SeriesIndex, String>>,
@@ -81,6 +83,10 @@ impl<'a> EvidenceGatherer<'a> {
             is_default: state.is_default,
             gap: state.gap.as_ref(),
             partial_input,
+            lost: state
+                .failure
+                .as_ref()
+                .and_then(|failure| LateSampleSearch::of_failure(&state.definition, failure)),
             answered,
             answers: HashMap::new(),
             inputs: None,

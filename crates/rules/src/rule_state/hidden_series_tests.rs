@@ -6,8 +6,10 @@ use super::{
     DataOutage, InheritedState, PartialRecordings, QueryAnswer, RecordedSample, RuleDataSource,
     RuleGroupState, RuleSettings,
 };
+use crate::labels::LabelFingerprint;
 use crate::rehearsal::test_store::{START_MS, file_of};
 use crate::rule_file::RecordingRules;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 use strobe_promql::{
@@ -19,6 +21,9 @@ use strobe_store::Store;
 struct Course {
     /// The seconds in which the broker is away.
     away: Range<i64>,
+    /// Whether a copy answers for it, which lacks only the samples of the last round.
+    has_copy: bool,
+    slow_interval_s: i64,
     /// The second in which another broker returns, which is away from the start and has none of the series.
     other_return_s: i64,
     /// How many queries of a round still see the state of the round before.
@@ -40,6 +45,9 @@ struct SplitSource {
     all: SeriesOverlay,
     /// What the other brokers have.
     within_reach: SeriesOverlay,
+    /// The times that the broker is away, if a copy answers for it.
+    copied_ms: Option<Range<i64>>,
+    now_ms: i64,
     was_away: bool,
     is_away: bool,
     was_other_away: bool,
@@ -63,7 +71,10 @@ impl RuleDataSource for SplitSource {
         let engine = QueryEngine::new(Store::empty()).with_options(options);
         let output = engine.instant(expression, at_ms, &QueryLimits::usual(), Deadline::never());
         let answer = QueryAnswer::from_output(output.unwrap())?;
-        let away = [is_other_away.then_some(1), is_away.then_some(2)].into_iter().flatten();
+        let is_trusted = self.copied_ms.as_ref().is_some_and(|away| at_ms >= away.start + 15_000);
+        let away = [is_other_away.then_some(1), (is_away && !is_trusted).then_some(2)]
+            .into_iter()
+            .flatten();
         Ok(answer
             .with_warnings(away.map(|id| format!("broker {id} (b:1) is not connected")).collect()))
     }
@@ -86,12 +97,22 @@ impl RuleDataSource for SplitSource {
     fn pauses(&mut self) -> Vec<DataOutage> {
         self.pauses.clone()
     }
+
+    fn lossy_failure(&mut self) -> Option<DataOutage> {
+        let away = self.copied_ms.as_ref().filter(|away| away.contains(&self.now_ms))?;
+        let ended_ago_ms = self.now_ms - away.start;
+        Some(DataOutage { reason: "copied".to_owned(), length_ms: 0, ended_ago_ms })
+    }
 }
 
 impl SplitSource {
     /// A slow series goes to the broker that fails, for as long as that is there.
     fn store(&self, labels: SeriesLabels, sample: Sample) {
-        if self.is_away || labels.value("pace") != "slow" {
+        let is_hidden = match &self.copied_ms {
+            Some(away) => sample.at_ms == away.start - 2_000,
+            None => !self.is_away && labels.value("pace") == "slow",
+        };
+        if !is_hidden {
             self.within_reach.insert(labels.clone(), [sample]);
         }
         self.all.insert(labels, [sample]);
@@ -120,8 +141,13 @@ impl Handover {
 }
 
 impl Course {
-    /// Returns the seconds at which the number of firing alerts changes.
+    /// Returns the seconds at which alerts fire or resolve.
     fn changes(&self, rule: &str) -> Vec<i64> {
+        let seconds = BTreeSet::from_iter(self.changes_by_alert(rule).into_values().flatten());
+        Vec::from_iter(seconds)
+    }
+
+    fn changes_by_alert(&self, rule: &str) -> BTreeMap<LabelFingerprint, Vec<i64>> {
         let alerting = format!("alert: A, {rule}");
         let mut rules = vec![alerting.as_str()];
         let is_read = |text: &&str| rule.contains(text.split([' ', ',']).nth(1).unwrap());
@@ -137,6 +163,10 @@ impl Course {
         let mut source = SplitSource {
             all: SeriesOverlay::hiding_store(),
             within_reach: SeriesOverlay::hiding_store(),
+            copied_ms: self
+                .has_copy
+                .then(|| START_MS + self.away.start * 1000..START_MS + self.away.end * 1000),
+            now_ms: START_MS,
             was_away: false,
             is_away: false,
             was_other_away: false,
@@ -148,10 +178,11 @@ impl Course {
         };
         let mut groups = new_groups();
 
-        let mut firing_count = 0;
-        let mut changes = Vec::new();
+        let mut was_firing = BTreeSet::new();
+        let mut changes = BTreeMap::<_, Vec<_>>::new();
         for second in (0..SECONDS).step_by(2) {
             let at_ms = START_MS + second * 1000;
+            source.now_ms = at_ms;
             source.was_away = std::mem::replace(&mut source.is_away, self.away.contains(&second));
             source.was_other_away =
                 std::mem::replace(&mut source.is_other_away, second < self.other_return_s);
@@ -169,7 +200,9 @@ impl Course {
             let value = f64::from(second < self.recovery_s);
             let fast = [("up", "", 1.0), ("g", "fast", value)];
             let slow = [("g", "slow", value), ("info", "slow", 1.0)];
-            let due = fast.into_iter().chain(slow.into_iter().filter(|_| second % SLOW_S == 0));
+            let due = fast
+                .into_iter()
+                .chain(slow.into_iter().filter(|_| second % self.slow_interval_s == 0));
             for (name, pace, value) in due {
                 let labels = [(NAME, name), ("instance", "a"), ("pace", pace)];
                 let labels = labels.map(|(name, value)| (name.to_owned(), value.to_owned()));
@@ -188,19 +221,22 @@ impl Course {
             if second % SELDOM_S == 0 || handover.is_some() {
                 groups[1].evaluate(at_ms, &mut source);
             }
-            let count = groups[0].firing().len();
-            if std::mem::replace(&mut firing_count, count) != count {
-                changes.push(second);
+            let firing = groups[0].firing();
+            let firing = BTreeSet::from_iter(firing.iter().map(|alert| alert.labels.fingerprint()));
+            for alert in firing.symmetric_difference(&was_firing) {
+                changes.entry(*alert).or_default().push(second);
             }
+            was_firing = firing;
         }
         changes
     }
 }
 
 const SECONDS: i64 = 500;
-const SLOW_S: i64 = 100;
 const STEADY: Course = Course {
     away: 0..0,
+    has_copy: false,
+    slow_interval_s: 100,
     other_return_s: 0,
     lagging_queries: 0,
     recovery_s: SECONDS,
@@ -271,13 +307,68 @@ fn readers_of_recorded_values_wait_in_any_order_and_through_a_handover() {
     }
 }
 
+/// The copy lacks the samples in which all values have changed, so the ones before them look current.
+#[test]
+fn samples_that_a_copy_lacks_neither_resolve_nor_raise_an_alert() {
+    let more = [
+        "expr: 'g == 0'",
+        "expr: 'max(g) > 0'",
+        "expr: 'max(g) == 0'",
+        "expr: 'min_over_time(g[70s]) == 0'",
+        "expr: 'g > 0', for: 140s",
+    ];
+    for rule in RULES.into_iter().chain(more) {
+        // A page about many hosts waits for 30 s only.
+        for slow_interval_s in [10, if rule == "expr: 'max(g) > 0'" { 30 } else { 60 }] {
+            let steady = Course { slow_interval_s, recovery_s: 120, has_copy: true, ..STEADY };
+            let wanted = steady.changes_by_alert(rule);
+            for away in [122..124, 122..150, 122..SECONDS] {
+                for handover in [None, Some((Handover::NewLeader, 122))] {
+                    let course = Course { away: away.clone(), handover, ..steady };
+                    let found = course.changes_by_alert(rule);
+                    let is_right = found.keys().chain(wanted.keys()).all(|alert| {
+                        let [found, wanted] = [&found, &wanted].map(|all| all.get(alert).cloned());
+                        is_only_late(&found.unwrap_or_default(), &wanted.unwrap_or_default())
+                    });
+                    assert!(is_right, "{rule}, {course:?}: {found:?} for {wanted:?}");
+                }
+            }
+        }
+    }
+}
+
+/// Two changes of an alert that follow each other may cancel out if they are late.
+fn is_only_late(found: &[i64], wanted: &[i64]) -> bool {
+    found.len() <= wanted.len()
+        && found.len() % 2 == wanted.len() % 2
+        && found.iter().zip(wanted).all(|(at_s, due_s)| at_s >= due_s)
+}
+
+/// Its one input is never sent again.
+#[test]
+fn the_wait_for_a_sample_after_a_failure_has_a_limit() {
+    let course = Course { away: 110..SECONDS, has_copy: true, slow_interval_s: SECONDS, ..STEADY };
+    for (expression, latest_s) in [("g{pace=\"slow\"} > 0", 270), ("max(g) > 0", 180)] {
+        let changes = course.changes(&format!("expr: '{expression}', for: 150s"));
+        assert_eq!(changes.first(), Some(&latest_s), "{expression}");
+    }
+}
+
 /// The timer stands still while the broker is away, and does not begin again.
 #[test]
 fn series_out_of_reach_do_not_restart_for() {
-    for rule in ["sum by (instance) (g) > 1", "g{pace=\"slow\"} > 0", "recorded_sum > 1"] {
+    // A recording rule also waits for a sample of the slow series, for 20 s after the return.
+    for (rule, latest_s) in [
+        ("sum by (instance) (g) > 1", 176),
+        ("g{pace=\"slow\"} > 0", 176),
+        ("recorded_sum > 1", 186),
+    ] {
         let changes =
             Course { away: 110..130, ..STEADY }.changes(&format!("expr: '{rule}', for: 150s"));
-        assert!(matches!(changes[..], [150..=176]), "{rule}: {changes:?}");
+        assert!(
+            matches!(changes[..], [at_s] if (150..=latest_s).contains(&at_s)),
+            "{rule}: {changes:?}"
+        );
     }
 }
 

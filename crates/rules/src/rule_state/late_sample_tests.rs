@@ -237,6 +237,18 @@ fn a_timer_does_not_start_on_missing_samples() {
     }
 }
 
+/// The recorded rate has risen without a new sample, only because its range has moved, and is still too low.
+#[test]
+fn a_value_that_is_recorded_before_the_backlog_completes_no_timer() {
+    for rule in ["expr: 'recorded_rate < 0.5', for: 12s", "expr: 'recorded_rate < 0.6', for: 14s"] {
+        for pause_s in 54..64 {
+            let course = Course::new(vec![-30..44, 53..SECONDS], vec![pause_s..pause_s + 8]);
+            let wanted = changes(&course.without_pauses().firing(rule));
+            assert_eq!(changes(&course.firing(rule)).len(), wanted.len(), "{rule}, {course:?}");
+        }
+    }
+}
+
 /// The event is in the range for no longer than the hole is.
 #[test]
 fn a_recording_rule_does_not_withhold_an_event_from_around_a_pause() {

@@ -7,11 +7,13 @@
 //! | *behind*: no sample since the pause | the sender still has them | for [`BACKLOG_MS`] |
 //! | *sparse*: the range has fewer samples than before | a scrape or a rule was missed, or a spool is on its way | until the range has passed |
 //!
+//! After a [`LossyFailure`] an input is behind until it has a new sample too, since a later one than its last may be lost.
+//!
 //! A result whose inputs are in neither state is trusted at once, since a blind wait would join two short faults and
 //! drop a real one. The inputs are the series of the rule's first selector. Each query is asked at most once a round.
 
 use super::active_alert::BACKLOG_MS;
-use super::data_gap::DataGap;
+use super::data_gap::{DataGap, SETTLE_MS};
 use super::data_outage::{DataOutage, RESUME_MS};
 use super::round::{EvaluationRound, INSTANCE, labels_agree};
 use super::source::{QueryAnswer, RecordedSample};
@@ -31,14 +33,39 @@ pub(super) struct LateSampleSearch<'a> {
     has_pause_in_range: bool,
     /// The longest pause that is a noticeable share of the rule's range.
     hole: Option<DataOutage>,
+    /// The time from which a sample is sure to be the newest, if that is not the end of `backlog`.
+    trusted_from_ms: Option<i64>,
     behind: Option<InputSeries>,
     sparse: Option<InputSeries>,
     repeated: OnceCell<Option<HashSet<SeriesLabels>>>,
 }
 
+/// The failure of a broker whose copy may lack its last samples. A query then takes the ones before them for current.
+#[derive(Clone, Debug)]
+pub(super) struct LossyFailure {
+    outage: DataOutage,
+    /// An older sample may have a lost successor that the rule has already seen.
+    trusted_from_ms: i64,
+}
+
 #[derive(Default)]
 struct InputSeries {
     by_instance: HashMap<String, Vec<SeriesLabels>>,
+}
+
+impl LossyFailure {
+    /// Returns `None` if there is none within a query's look-back. `previous_ms` is the time of the rule's last query.
+    pub(super) fn find(previous_ms: Option<i64>, round: &mut EvaluationRound<'_>) -> Option<Self> {
+        let outage = round.source.lossy_failure()?;
+        if round.ignores_missing_data() || outage.ended_ago_ms >= SETTLE_MS {
+            return None;
+        }
+
+        // A sample that has come since the last query is news. A wait for its successor could lose a short event.
+        let failed_ms = round.now_ms - outage.ended_ago_ms;
+        let trusted_from_ms = failed_ms.min(previous_ms.unwrap_or(round.query_ms));
+        Some(Self { outage, trusted_from_ms })
+    }
 }
 
 impl<'a> LateSampleSearch<'a> {
@@ -77,6 +104,7 @@ impl<'a> LateSampleSearch<'a> {
             follows_pause,
             has_pause_in_range,
             hole,
+            trusted_from_ms: None,
             behind: None,
             sparse: None,
             repeated: OnceCell::new(),
@@ -84,23 +112,39 @@ impl<'a> LateSampleSearch<'a> {
     }
 
     /// Returns a search for the inputs that have had no sample since a broker failed with their newest ones. Returns
-    /// `None` if the rule has a range, or the senders have had their time.
-    pub(super) fn of_failure(
+    /// `None` if the senders have had their time.
+    pub(super) fn of_gap(
         rule: &'a RuleDefinition,
         gap: &DataGap,
         round: &EvaluationRound<'_>,
     ) -> Option<Self> {
         let ended_ago_ms = round.now_ms - gap.since_ms;
-        let is_concerned = rule.facts.window_ms == 0
-            && !rule.is_logql()
-            && ended_ago_ms < RESUME_MS
-            && !round.ignores_missing_data();
-        is_concerned.then(|| Self {
+        if ended_ago_ms >= RESUME_MS || round.ignores_missing_data() {
+            return None;
+        }
+        let outage = DataOutage { reason: gap.reason.clone(), length_ms: 0, ended_ago_ms };
+        Self::of_inputs_behind(rule, outage, None)
+    }
+
+    /// Returns a search for the inputs whose newest sample a copy may lack.
+    pub(super) fn of_failure(rule: &'a RuleDefinition, failure: &LossyFailure) -> Option<Self> {
+        Self::of_inputs_behind(rule, failure.outage.clone(), Some(failure.trusted_from_ms))
+    }
+
+    /// Returns `None` if the rule reads no stored samples.
+    fn of_inputs_behind(
+        rule: &'a RuleDefinition,
+        outage: DataOutage,
+        trusted_from_ms: Option<i64>,
+    ) -> Option<Self> {
+        let reads_samples = !rule.is_logql() && outage.range_wait_ms(rule).is_some();
+        reads_samples.then(|| Self {
             rule,
-            backlog: Some(DataOutage { reason: gap.reason.clone(), length_ms: 0, ended_ago_ms }),
+            backlog: Some(outage),
             follows_pause: true,
             has_pause_in_range: false,
             hole: None,
+            trusted_from_ms,
             behind: None,
             sparse: None,
             repeated: OnceCell::new(),
@@ -141,7 +185,7 @@ impl<'a> LateSampleSearch<'a> {
         let behind = self.behind.get_or_insert_with(|| {
             // With a `query_offset`, the query's time may lie before the pause's end.
             let due_ms = (round.now_ms - pause.ended_ago_ms).min(round.query_ms - USUAL_DELAY_MS);
-            let due_s = due_ms as f64 / 1000.0;
+            let due_s = self.trusted_from_ms.unwrap_or(due_ms) as f64 / 1000.0;
             InputSeries::read(&format!("timestamp({selector}) < {due_s}"), round)
         });
         behind

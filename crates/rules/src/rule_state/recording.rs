@@ -130,11 +130,7 @@ impl RuleState {
     ) -> Result<BTreeSet<SeriesLabels>, String> {
         let rule = &*self.definition;
         let since_ms = self.withheld_since_ms.take().unwrap_or(round.now_ms);
-        let of_failure =
-            self.gap.as_ref().and_then(|gap| LateSampleSearch::of_failure(rule, gap, round));
-        // An old sample that a failure uncovers can have any value.
-        let may_be_uncovered = of_failure.is_some();
-        let Some(mut search) = of_failure.or_else(|| LateSampleSearch::new(rule, round)) else {
+        let Some(mut search) = self.search_late_samples(rule, round) else {
             return Ok(BTreeSet::new());
         };
 
@@ -150,9 +146,7 @@ impl RuleState {
             *samples = self.rename(repeated.samples, round)?;
         }
 
-        if !may_be_uncovered {
-            forget_unexplained(&mut doubts, samples, rule, round);
-        }
+        forget_unexplained(&mut doubts, samples, rule, round);
         if doubts.is_empty() {
             return Ok(BTreeSet::new());
         }
@@ -166,6 +160,24 @@ impl RuleState {
         }
         samples.retain(|sample| !doubts.contains_key(&sample.labels));
         Ok(doubts.into_keys().collect())
+    }
+
+    /// Returns the search that fits what has happened, or `None` if nothing concerns the rule.
+    fn search_late_samples<'a>(
+        &self,
+        rule: &'a RuleDefinition,
+        round: &mut EvaluationRound<'_>,
+    ) -> Option<LateSampleSearch<'a>> {
+        let mut after_pause = LateSampleSearch::new(rule, round);
+        if rule.facts.window_ms > 0 {
+            return after_pause;
+        }
+
+        // A failure can uncover an old sample. A recent pause finds all the inputs that an earlier failure does.
+        let gap = self.gap.as_ref().and_then(|gap| LateSampleSearch::of_gap(rule, gap, round));
+        gap.or_else(|| after_pause.take_if(|search| search.follows_pause))
+            .or_else(|| LateSampleSearch::of_failure(rule, self.failure.as_ref()?))
+            .or(after_pause)
     }
 
     /// Returns the new and earlier series whose inputs a pause has affected, or `None` if the rule never waits for that.
@@ -227,42 +239,37 @@ impl RuleState {
     }
 }
 
-impl InputDoubt {
-    /// Returns whether it may be the cause of a change. Any other change is news, which a wait could lose.
-    fn may_explain(self, rule: &RuleDefinition, change: Range<f64>) -> bool {
-        let growth = change.end - change.start;
-        if growth.abs() <= NOISE_SHARE * change.start.abs() {
-            // Under a new time, an old value would tell its readers that the backlog has come.
-            return self == Self::Behind;
-        }
-        match rule.facts.grows_on_missing_data {
-            true => growth > 0.0,
-            false => growth < 0.0 && rule.facts.window_ms > 0,
-        }
-    }
-}
-
-/// Removes the doubts about samples whose values missing data does not explain.
+/// Removes the doubts about sparse inputs that do not explain a value. That is news, which the long wait could lose.
+///
+/// An input that is behind stays in doubt. Under a new time, any value would tell its readers that the backlog has come.
 fn forget_unexplained(
     doubts: &mut BTreeMap<SeriesLabels, InputDoubt>,
     samples: &[RecordedSample],
     rule: &RuleDefinition,
     round: &mut EvaluationRound<'_>,
 ) {
-    if doubts.is_empty() {
+    if !doubts.values().any(|doubt| *doubt == InputDoubt::Sparse) {
         return;
     }
 
-    // If the last values cannot be read, every sample is stored.
+    // If the last values cannot be read, these samples are stored.
     let last_values = last_values(rule, round);
     for RecordedSample { labels, value } in samples {
-        let explains = |doubt: &InputDoubt| {
-            last_values.get(labels).is_some_and(|last| doubt.may_explain(rule, *last..*value))
-        };
-        if !doubts.get(labels).is_some_and(explains) {
+        let is_explained =
+            last_values.get(labels).is_some_and(|last| fits_missing_samples(rule, *last..*value));
+        if doubts.get(labels) == Some(&InputDoubt::Sparse) && !is_explained {
             doubts.remove(labels);
         }
     }
+}
+
+/// Returns whether missing samples may be the cause of a change.
+fn fits_missing_samples(rule: &RuleDefinition, change: Range<f64>) -> bool {
+    let growth = change.end - change.start;
+    if growth.abs() <= NOISE_SHARE * change.start.abs() {
+        return false;
+    }
+    if rule.facts.grows_on_missing_data { growth > 0.0 } else { growth < 0.0 }
 }
 
 fn selector_of(rule: &RuleDefinition) -> String {

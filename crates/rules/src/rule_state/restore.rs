@@ -103,10 +103,10 @@ impl InheritedState {
     }
 
     /// After a restart or a failover, nothing tells whether the last recorded samples came from complete answers.
-    /// Their readers wait for the recording rule's first turn.
+    /// Their readers wait until the recording rule has replaced them.
     fn doubt_samples_of_predecessor(
         &self,
-        groups: &[RuleGroupState],
+        groups: &mut [RuleGroupState],
         now_ms: i64,
         source: &mut dyn RuleDataSource,
     ) {
@@ -117,13 +117,11 @@ impl InheritedState {
         if is_reload || source.pauses().is_empty() {
             return;
         }
-        let rules = groups.iter().flat_map(|group| &group.rules).map(RuleState::definition);
-        for rule in rules.filter(|rule| rule.kind == RuleKind::Recording) {
-            noted.note(
-                rule,
-                RecordingDoubt { since_ms: now_ms, concerns_values: true, has_resumed: false },
-                now_ms,
-            );
+        let doubt = RecordingDoubt { since_ms: now_ms, concerns_values: true, has_resumed: false };
+        let rules = groups.iter_mut().flat_map(|group| &mut group.rules);
+        for rule in rules.filter(|rule| rule.definition.kind == RuleKind::Recording) {
+            noted.note(&rule.definition, doubt, now_ms);
+            rule.recording_doubt = Some(doubt);
         }
     }
 

@@ -5,6 +5,7 @@ use super::active_alert::{ActiveAlert, AlertProvenance, BACKLOG_MS, DoubtCause};
 use super::admission::admit;
 use super::data_gap::DataGap;
 use super::evidence::{AbsenceVerdict, EvidenceGatherer, RETIRED, has_host_returned};
+use super::late_samples::LossyFailure;
 use super::partial_recordings::{PartialInput, RecordingDoubt};
 use super::round::{EvaluationRound, INSTANCE, UP};
 use super::source::RecordedSample;
@@ -27,6 +28,10 @@ pub struct RuleState {
     pub(super) is_default: bool,
     pub(super) last_error: Option<String>,
     pub(super) gap: Option<DataGap>,
+    /// The time of its last query.
+    pub(super) queried_ms: Option<i64>,
+    /// Set if a copy has answered that query.
+    pub(super) failure: Option<LossyFailure>,
     /// The series that were last recorded, and need a stale marker when they end.
     pub(super) written: Arc<BTreeSet<SeriesLabels>>,
     /// When the alerts were last recorded; `None` if their states have changed since.
@@ -50,6 +55,8 @@ impl RuleState {
             is_default: false,
             last_error: None,
             gap: None,
+            queried_ms: None,
+            failure: None,
             written,
             written_ms: None,
             withheld_since_ms: None,
@@ -136,7 +143,12 @@ impl RuleState {
     }
 
     fn query(&mut self, round: &mut EvaluationRound<'_>) -> Result<Vec<RecordedSample>, String> {
+        // A copy may begin or cease to answer while the query runs.
+        let previous_ms = self.queried_ms.replace(round.query_ms);
+        let failure_before = LossyFailure::find(previous_ms, round);
         let answer = round.query_for(&self.definition, self.definition.query())?;
+        self.failure = LossyFailure::find(previous_ms, round).or(failure_before);
+
         let before = self.gap.take();
         self.gap =
             answer.partial_reason.map(|why| DataGap::after(before.as_ref(), &why, round.now_ms));

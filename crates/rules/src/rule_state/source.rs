@@ -76,6 +76,12 @@ pub trait RuleDataSource {
         Vec::new()
     }
 
+    /// Returns the latest failure of a broker whose copy answers for it, and may lack its last samples.
+    #[doc(hidden)]
+    fn lossy_failure(&mut self) -> Option<DataOutage> {
+        None
+    }
+
     /// Returns the reason if a query of the present rule has lacked samples that some agent still has.
     #[doc(hidden)]
     fn late_notice(&mut self) -> Option<&'static str> {

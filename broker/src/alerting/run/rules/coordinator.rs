@@ -50,6 +50,7 @@ pub(crate) fn start(parts: &BrokerParts, services: &AlertingServices) -> Result<
         plane: Arc::clone(&parts.plane),
         registry: parts.registry.clone(),
         peers: Arc::clone(&services.alert_peers),
+        members: parts.peers.clone(),
         scraping: Arc::clone(&services.scraping),
         health: parts.health.clone(),
     };

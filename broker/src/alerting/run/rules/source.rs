@@ -9,6 +9,7 @@ use crate::cluster::run::PlaneHandle;
 use crate::logs::query_service::{LogQueryCaller, LogQueryService};
 use crate::metrics::query_service::QueryService;
 use crate::metrics::write_service::WriteService;
+use crate::peers::PeerClient;
 use crate::scraping::ScrapeService;
 use crate::storage::registry::HostRegistry;
 use crate::system::broker_health::BrokerHealth;
@@ -51,6 +52,7 @@ pub(super) struct RuleEnvironment {
     pub(super) namespace_scopes: Arc<[LabelScope]>,
     pub(super) registry: HostRegistry,
     pub(super) peers: Arc<AlertPeerService>,
+    pub(super) members: PeerClient,
     pub(super) scraping: Arc<ScrapeService>,
     pub(super) health: BrokerHealth,
     pub(super) partial_recordings: Arc<PartialRecordings>,
@@ -272,6 +274,15 @@ impl RuleDataSource for BrokerDataSource<'_> {
 
     fn pauses(&mut self) -> Vec<DataOutage> {
         self.environment.health.pauses().recent(monotonic())
+    }
+
+    fn lossy_failure(&mut self) -> Option<DataOutage> {
+        let answering_ms = self.environment.members.inexact_stand_in_ms()?;
+        Some(DataOutage {
+            reason: "a broker has failed, and its copy may lack the newest sample".to_owned(),
+            length_ms: 0,
+            ended_ago_ms: i64::try_from(answering_ms).unwrap_or(i64::MAX),
+        })
     }
 
     fn late_notice(&mut self) -> Option<&'static str> {

@@ -26,8 +26,9 @@ impl EvidenceGatherer<'_> {
             return false;
         }
 
-        // The newest sample within reach may be older than the one that made the alert fire.
-        facts.first_selector.is_none() || self.has_sample_since(alert.held_ms, alert, round)
+        // The newest sample within reach may be older than the one that made the alert fire, if only by a second.
+        facts.first_selector.is_none()
+            || self.has_sample_since(alert.held_ms + ARRIVAL_MS, alert, round)
     }
 
     /// Returns whether a pending alert that is not in the result has a newer sample than the last one that held.
