@@ -67,7 +67,9 @@ impl FrameSealer {
         self.report_loss(now);
         let header = self.next_header(now, FrameKind::Row, row.id);
         let content = RowPayload { values: row.values, valid: row.valid, scores: row.scores };
-        self.writer.grow_to(self.seq.0.saturating_sub(self.tick_start.0) * RING_TICKS);
+        let tick_slots = self.seq.0.saturating_sub(self.tick_start.0);
+        self.writer.grow_to(tick_slots * RING_TICKS);
+        self.writer.note_tick(tick_slots);
 
         // No frame may overtake a loss that is not reported yet.
         let sealed = match self.loss.is_none().then(|| self.writer.claim()).flatten() {
@@ -197,8 +199,10 @@ mod tests {
     use super::*;
     use crate::ring::{FrameRing, RingReader};
     use hugepage_config::{MemoryRegion, WantedPages};
+    use std::sync::Arc;
     use strobe_wire::frame::FramePayload;
     use strobe_wire::limits::FRAME_BYTES_MAX;
+    use strobe_wire::schema::Schema;
 
     const NOW: TickTime = TickTime { wall_ns: 1_000_000_000_000, boottime_ns: 5_000_000_000 };
 
@@ -255,6 +259,28 @@ mod tests {
         assert_eq!(read(&mut ring), named(&[(11, "5..=10 ring_full"), (12, "e")]));
         sealer.begin(NOW);
         assert_eq!(read(&mut ring), []);
+    }
+
+    /// Every minute all collectors have their turn, and that tick needs more than half of a small ring.
+    #[test]
+    fn a_reader_that_empties_the_ring_in_time_loses_no_tick_that_fits() {
+        let schema = &Arc::new(Schema { section: "host".to_owned(), columns: Vec::new() });
+        let row = SectionRow { schema, id: SchemaId(1), values: &[0], valid: &[1], scores: &[] };
+        for usual in 1..=16 {
+            for large in usual..=16 {
+                let (mut sealer, mut ring) = sealer(16);
+                for tick in 0..100 {
+                    sealer.begin(NOW);
+                    for _ in 0..if tick % 9 == 0 { large } else { usual } {
+                        sealer.row(NOW, &row);
+                    }
+                    if ring.needs_emptying() {
+                        read(&mut ring);
+                    }
+                }
+                assert_eq!(sealer.lost(), 0, "ticks of {usual} and {large} frames");
+            }
+        }
     }
 
     /// The reader lets go only of what it can account for: with a reason that stood behind later

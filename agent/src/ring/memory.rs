@@ -27,6 +27,8 @@ pub(super) struct RingMemory {
     pub(super) ledger: SlotLedger,
     /// The size that the ring is meant to have now. The rest of the ledger's slots are for emergencies.
     pub(super) slots: AtomicU64,
+    /// The most slots that one tick has needed. Relaxed: it only decides when the reader empties the ring.
+    pub(super) tick_slots_max: AtomicU64,
     pub(super) refused: AtomicU64,
 }
 
@@ -48,6 +50,7 @@ impl RingMemory {
             reserve: None,
             ledger: SlotLedger::new(slots),
             slots: AtomicU64::new(slots as u64),
+            tick_slots_max: AtomicU64::new(0),
             refused: AtomicU64::new(0),
         }
     }

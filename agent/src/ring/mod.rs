@@ -184,6 +184,13 @@ impl RingWriter {
         }
     }
 
+    /// Notes that the present tick has needed `slots` so far, so that the reader leaves room for as many.
+    pub(crate) fn note_tick(&self, slots: u64) {
+        if self.memory.tick_slots_max.load(Relaxed) < slots {
+            self.memory.tick_slots_max.fetch_max(slots, Relaxed);
+        }
+    }
+
     /// Returns a view of this ring's progress.
     #[must_use]
     pub fn marks(&self) -> RingMarks {
@@ -299,9 +306,16 @@ impl RingReader {
         self.memory.slots.load(Relaxed)
     }
 
-    /// A reader that empties the ring whenever this holds leaves room for every tick of a steady size that fits at all.
-    pub(crate) fn is_half_full(&self) -> bool {
-        self.slots() <= self.occupied() * 2
+    /// A reader that empties the ring whenever this holds leaves room for every tick that fits at all, unless it is the
+    /// largest yet and needs over half of the ring.
+    pub(crate) fn needs_emptying(&self) -> bool {
+        self.slots() <= self.occupied() * 2 || self.lacks_room_for_tick()
+    }
+
+    /// Returns whether another tick like the largest so far would not fit beside the frames that are there.
+    pub(crate) fn lacks_room_for_tick(&self) -> bool {
+        let occupied = self.occupied();
+        occupied > 0 && occupied + self.memory.tick_slots_max.load(Relaxed) > self.slots()
     }
 
     /// Returns how many slots were claimed since the start. A change means that somebody has written.

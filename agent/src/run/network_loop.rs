@@ -320,7 +320,7 @@ impl NetworkTurns {
         // thread makes room in a filling ring.
         uplink.is_keeping_up(now, Duration::MAX)
             && self.progress == SocketProgress::Idle
-            && !network.parts.ring.is_half_full()
+            && !network.parts.ring.needs_emptying()
     }
 
     /// Reads what has arrived, without blocking. Returns whether everything was read and all is well.

@@ -170,9 +170,9 @@ impl Spool {
         self.complaint.take()
     }
 
-    /// Moves the ring's frames here if it is half full. No connection may be reading it.
+    /// Moves the ring's frames here if it is half full, or the next tick may not fit. No connection may be reading it.
     pub fn spill(&mut self, now: Instant, ring: &mut RingReader, table: &SchemaTableState) {
-        if ring.is_half_full() {
+        if ring.needs_emptying() {
             self.keep(ring, table, ring.slots());
             self.flush(now);
         }

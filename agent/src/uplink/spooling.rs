@@ -28,9 +28,9 @@ impl Uplink {
                 self.note_spooled(spool);
             }
             // A small ring, or a large tick, fills it within one round trip. That says nothing about the broker.
-            Some(_) if ring.is_half_full() && self.may_hold(now) => self.hold_ring(ring, table),
+            Some(_) if ring.needs_emptying() && self.may_hold(now) => self.hold_ring(ring, table),
             // The last quarter is a reserve for the time in which QUIC still holds the frames it was given.
-            Some(conn) if ring.slots() * 3 <= ring.occupied() * 4 => {
+            Some(conn) if ring.slots() * 3 <= ring.occupied() * 4 || ring.lacks_room_for_tick() => {
                 self.hang_up(
                     now,
                     link,
