@@ -170,6 +170,8 @@ impl LivenessTracker {
 
         match host.state {
             LivenessState::Unclear => self.await_samples(hello),
+            // The frame that makes it look alive may be from before the pause.
+            LivenessState::Up if now_ms < self.excused_ms => self.await_samples(hello),
             LivenessState::Down => _ = self.awaited.remove(&HostId(hello.host)),
             LivenessState::Up => {}
         }
@@ -189,6 +191,11 @@ impl LivenessTracker {
             let silence_ms = wait.silence_ms.cast_signed();
             AwaitedHost { host: *id, due_ms: wall_ms - silence_ms, silence_ms }
         })
+    }
+
+    /// Returns the wall time after which the next pass is overdue, and any host's samples may be late.
+    pub(crate) fn awaited_hosts_expiry_ms(&self) -> i64 {
+        self.tick.wall_ms + (PASS_EVERY_MS + LATE_MS).cast_signed()
     }
 
     /// Returns the monotonic time at which the next pass is due.
@@ -403,6 +410,22 @@ mod tests {
             });
             told
         }
+    }
+
+    /// Its last row came between the last pass and the pause, so it looks as if it had just been heard.
+    #[test]
+    fn a_host_is_awaited_from_the_first_pass_after_a_pause() {
+        let mut world = World::new(&[hello(1, "a", 1000)]);
+        world.run(60_000, &[0]);
+        assert_eq!(world.liveness.awaited_hosts().count(), 0);
+
+        world.hosts[0].1 += 1;
+        world.now_ms += 31_000;
+        world.run(1, &[]);
+        assert_eq!(world.liveness.awaited_hosts().count(), 1);
+
+        world.run(RETURN_MS + CATCH_UP_MS + PASS_EVERY_MS, &[0]);
+        assert_eq!(world.liveness.awaited_hosts().count(), 0);
     }
 
     #[test]

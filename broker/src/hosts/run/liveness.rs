@@ -237,6 +237,7 @@ impl LivenessLoop {
         });
 
         self.store.set_awaited_hosts(self.tracker.awaited_hosts());
+        self.store.set_awaited_hosts_expiry(self.tracker.awaited_hosts_expiry_ms());
 
         // The next pass finds the others, and those that were lost.
         changes

@@ -47,4 +47,14 @@ pub(crate) struct LateHosts {
     pub(crate) awaited: Mutex<Arc<HashMap<u128, AwaitedHost>>>,
     /// When each began to send its spool.
     pub(crate) replays_began_ms: Mutex<Arc<HashMap<u128, i64>>>,
+    pub(crate) clock: Mutex<AwaitedHostsClock>,
+}
+
+/// Tells whether the list of awaited hosts is current. The store reads no clock itself.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct AwaitedHostsClock {
+    /// `None` if nobody keeps the list.
+    pub(crate) expiry_ms: Option<i64>,
+    /// The wall time of the latest query.
+    pub(crate) now_ms: i64,
 }

@@ -5,7 +5,7 @@
 
 use super::finder::SeriesFinder;
 use super::matching::CompiledMatcher;
-use crate::continuity::{AwaitedHost, LateHosts};
+use crate::continuity::{AwaitedHost, AwaitedHostsClock, LateHosts};
 use crate::notices::LATE_NOTICE;
 use crate::write::head::{SeriesSource, SourceState};
 use crate::write::stale_markers::LOOKBACK_MS;
@@ -20,6 +20,13 @@ impl Store {
     pub fn set_awaited_hosts(&self, hosts: impl Iterator<Item = AwaitedHost>) {
         let by_source = hosts.map(|awaited| (awaited.host.0, awaited)).collect();
         *lock(&self.shared.late_hosts.awaited) = Arc::new(by_source);
+    }
+
+    /// Sets the wall time after which all hosts count as awaited. After a pause of the broker, a query may run before
+    /// the thread that keeps the list.
+    #[doc(hidden)]
+    pub fn set_awaited_hosts_expiry(&self, expiry_ms: i64) {
+        lock(&self.shared.late_hosts.clock).expiry_ms = Some(expiry_ms);
     }
 
     /// Records when a host began to send its spool, or that it has finished.
@@ -63,8 +70,11 @@ impl Store {
         matchers: &[LabelMatcher],
         range: TimeRange,
     ) -> Result<bool, StoreError> {
-        let LateHosts { awaited, replays_began_ms } = &self.shared.late_hosts;
-        if lock(awaited).is_empty() && lock(replays_began_ms).is_empty() {
+        let LateHosts { awaited, replays_began_ms, .. } = &self.shared.late_hosts;
+        if self.wait_after_expiry().is_none()
+            && lock(awaited).is_empty()
+            && lock(replays_began_ms).is_empty()
+        {
             return Ok(false);
         }
 
@@ -79,14 +89,16 @@ impl Store {
         matchers: &[CompiledMatcher],
         range: TimeRange,
     ) -> bool {
+        // This comes first, because the list is renewed before its expiry is.
+        let any_host = self.wait_after_expiry();
         let awaited = Arc::clone(&lock(&self.shared.late_hosts.awaited));
         let replays = Arc::clone(&lock(&self.shared.late_hosts.replays_began_ms));
-        if awaited.is_empty() && replays.is_empty() {
+        if any_host.is_none() && awaited.is_empty() && replays.is_empty() {
             return false;
         }
 
         for source in sources {
-            let awaited = awaited.get(&source.id);
+            let awaited = any_host.as_ref().or_else(|| awaited.get(&source.id));
             let is_replaying = replays.get(&source.id).is_some_and(|began_ms| {
                 range.start_ms < *began_ms && spooled_ms(&source.read()) <= range.end_ms
             });
@@ -112,6 +124,16 @@ impl Store {
         }
         false
     }
+
+    /// Returns the wait that applies to every host, if the list of awaited hosts has expired.
+    fn wait_after_expiry(&self) -> Option<AwaitedHost> {
+        let AwaitedHostsClock { expiry_ms, now_ms } = *lock(&self.shared.late_hosts.clock);
+        (now_ms > expiry_ms?).then_some(AwaitedHost {
+            host: HostId(0),
+            due_ms: now_ms.saturating_sub(USUAL_SILENCE_MS),
+            silence_ms: USUAL_SILENCE_MS,
+        })
+    }
 }
 
 /// Returns the time up to which an agent has delivered its spool.
@@ -129,3 +151,6 @@ fn last_row_ms(state: &SourceState) -> Option<i64> {
     let spans = active.map(|section| section.span).chain(idle.map(|section| section.span));
     spans.map(|span| span.end_ms).max()
 }
+
+/// That of an agent with the default interval.
+const USUAL_SILENCE_MS: i64 = 4_000;

@@ -81,10 +81,11 @@ impl Store {
         }
     }
 
-    /// Sets the wall time, by which the next queries judge what has expired in Redis. The mirror does that too,
-    /// but only once a second, and only while it reaches Redis' primary.
+    /// Sets the wall time, by which the next queries judge which hosts are late and what has expired in Redis. The mirror
+    /// sets the latter too, but only once a second, and only while it reaches Redis' primary.
     #[doc(hidden)]
     pub fn note_wall_time(&self, now_ms: i64) {
+        strobe_wire::sync::lock(&self.shared.late_hosts.clock).now_ms = now_ms;
         if let Some(redis_history) = self.shared.redis_history.get() {
             redis_history.set_seen(now_ms);
         }

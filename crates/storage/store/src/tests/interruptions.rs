@@ -285,6 +285,16 @@ fn an_answer_says_that_it_lacks_what_an_agent_still_has() {
         !query.notices().is_empty()
     };
 
+    // The broker has stood still, and has not looked at its hosts since.
+    store.set_awaited_hosts_expiry(T0 + 5_000);
+    store.note_wall_time(T0 + 4_000);
+    assert!(!is_noticed("node_0", 0, 40), "a range that reaches into the future");
+    store.note_wall_time(T0 + 40_000);
+    assert!(is_noticed("node_0", 0, 40));
+    assert!(!is_noticed("pushed_total", 0, 40));
+    store.set_awaited_hosts_expiry(T0 + 43_000);
+    assert!(!is_noticed("node_0", 0, 40));
+
     let awaited = AwaitedHost { host: HOST, due_ms: T0 + 36_000, silence_ms: 4_000 };
     store.set_awaited_hosts([awaited].into_iter());
     assert!(is_noticed("node_0", 0, 40));
