@@ -72,13 +72,13 @@ impl ScraperRoster {
         self.candidates(id).chain(me).max_by_key(|broker| id.weight_of(*broker))
     }
 
-    /// Returns whether this broker would scrape a target that all know, now or after the failure of its scraper.
+    /// Returns whether this broker would scrape a target that all know, now or after the failure of up to two others.
     #[doc(hidden)]
     #[must_use]
     pub fn is_scraper_or_successor(&self, id: TargetId) -> bool {
         let responding = self.others.iter().filter(|(_, peer)| !peer.is_silent);
         let ahead = responding.filter(|(broker, _)| id.weight_of(**broker) > id.weight_of(self.me));
-        !self.is_passive && ahead.count() < 2
+        !self.is_passive && ahead.count() <= 2
     }
 
     /// Returns the other brokers that could scrape a target now.
