@@ -197,18 +197,7 @@ impl Course {
                 ended_ago_ms: (second - at_s) * 1000,
             }));
 
-            let value = f64::from(second < self.recovery_s);
-            let fast = [("up", "", 1.0), ("g", "fast", value)];
-            let slow = [("g", "slow", value), ("info", "slow", 1.0)];
-            let due = fast
-                .into_iter()
-                .chain(slow.into_iter().filter(|_| second % self.slow_interval_s == 0));
-            for (name, pace, value) in due {
-                let labels = [(NAME, name), ("instance", "a"), ("pace", pace)];
-                let labels = labels.map(|(name, value)| (name.to_owned(), value.to_owned()));
-                let labels = labels.into_iter().filter(|(_, value)| !value.is_empty());
-                source.store(SeriesLabels::from_pairs(labels), Sample { at_ms, value });
-            }
+            self.send_samples(second, &source);
 
             let handover = self.handover.filter(|(_, at_s)| *at_s == second);
             if let Some((handover, _)) = handover {
@@ -229,6 +218,21 @@ impl Course {
             was_firing = firing;
         }
         changes
+    }
+
+    fn send_samples(&self, second: i64, source: &SplitSource) {
+        let at_ms = START_MS + second * 1000;
+        let value = f64::from(second < self.recovery_s);
+        let fast = [("up", "", 1.0), ("g", "fast", value)];
+        let slow = [("g", "slow", value), ("info", "slow", 1.0)];
+        let due =
+            fast.into_iter().chain(slow.into_iter().filter(|_| second % self.slow_interval_s == 0));
+        for (name, pace, value) in due {
+            let labels = [(NAME, name), ("instance", "a"), ("pace", pace)];
+            let labels = labels.map(|(name, value)| (name.to_owned(), value.to_owned()));
+            let labels = labels.into_iter().filter(|(_, value)| !value.is_empty());
+            source.store(SeriesLabels::from_pairs(labels), Sample { at_ms, value });
+        }
     }
 }
 

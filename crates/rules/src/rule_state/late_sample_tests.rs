@@ -317,7 +317,7 @@ fn a_wait_that_reaches_its_limit_says_so() {
     }
 
     let outcome = course.play("expr: 'recorded_count < 18'");
-    let fired_s = changes(&outcome.firing)[0] as i64;
+    let fired_s = i64::try_from(changes(&outcome.firing)[0]).unwrap();
     assert!(outcome.incomplete.contains(&fired_s), "{fired_s}: {:?}", outcome.incomplete);
     assert!(!outcome.incomplete.contains(&(SECONDS - 1)));
 }
