@@ -7,11 +7,13 @@
 //! The broker that has those samples may be away, so a search is repeated until all answers are whole. It is given up
 //! after a query's look-back, when the series have ended anyway.
 
-use super::ScrapeService;
+use crate::metrics::query_service::QueryService;
+use crate::metrics::write_service::WriteService;
 use serde_json::Value;
 use std::collections::HashSet;
 use strobe_formats::native_histogram::PART_LABEL;
 use strobe_promql::{CallerHandle, NAME, QueryError, QueryOutput, RawSeries, SeriesLabels};
+use strobe_scrape::sharing::ScraperRoster;
 use strobe_store::RemoteSeries;
 use strobe_wire::schema::{Labels, STALE};
 
@@ -40,10 +42,17 @@ pub(super) enum SearchProgress {
     Unfinished,
 }
 
+/// The parts of the broker that a search works with.
+pub(super) struct SearchContext<'a> {
+    pub(super) queries: &'a QueryService,
+    pub(super) writes: &'a WriteService,
+    pub(super) roster: &'a ScraperRoster,
+}
+
 /// The queries of one try.
 struct SearchAttempt<'a> {
     search: &'a LeftOverSearch,
-    service: &'a ScrapeService,
+    context: &'a SearchContext<'a>,
     at_ms: i64,
     is_partial: bool,
 }
@@ -59,18 +68,18 @@ impl LeftOverSearch {
     }
 
     /// Ends the series that can be found, if a try is due at `at_ms`.
-    pub(super) fn advance(&mut self, service: &ScrapeService, at_ms: i64) -> SearchProgress {
+    pub(super) fn advance(&mut self, context: &SearchContext<'_>, at_ms: i64) -> SearchProgress {
         if self.has_expired(at_ms) {
             return SearchProgress::Done;
         }
 
         // A survivor may have thousands of searches, and none finds more until the failed broker returns.
-        let lacks_broker = || service.roster().others.values().any(|peer| peer.is_silent);
-        if at_ms < self.due_ms || self.was_partial && lacks_broker() {
+        let lacks_broker = context.roster.others.values().any(|peer| peer.is_silent);
+        if at_ms < self.due_ms || self.was_partial && lacks_broker {
             return SearchProgress::Unfinished;
         }
 
-        let mut attempt = SearchAttempt { search: self, service, at_ms, is_partial: false };
+        let mut attempt = SearchAttempt { search: self, context, at_ms, is_partial: false };
         let outcome = attempt.end_series();
         self.was_partial = attempt.is_partial && outcome == Ok(SearchProgress::Done);
         match outcome {
@@ -112,7 +121,7 @@ impl SearchAttempt<'_> {
         if !earlier.is_empty() {
             let markers = self.stale_markers(&earlier).map_err(|why| why.to_string())?;
             if !markers.is_empty() {
-                self.service.writes.store_recorded(markers)?;
+                self.context.writes.store_recorded(markers)?;
             }
         }
         Ok(SearchProgress::Done)
@@ -152,7 +161,7 @@ impl SearchAttempt<'_> {
     }
 
     fn query(&mut self, expression: &str) -> Result<QueryOutput, QueryError> {
-        self.service.queries.run(&CallerHandle::default(), |query| {
+        self.context.queries.run(&CallerHandle::default(), |query| {
             let deadline = query.deadline.within(QUERY_MS_MAX);
             let output = query.engine.instant(expression, self.at_ms, query.limits, deadline)?;
             self.is_partial |= !query.engine.store().warnings().is_empty();

@@ -3,7 +3,7 @@
 use super::ScrapeService;
 use super::body::{BodyLimit, TOO_LARGE};
 use super::client::{KeptConnection, OutgoingRequest, ReceivedResponse};
-use super::left_over_series::{LeftOverSearch, SearchCause, SearchProgress};
+use super::left_over_series::{LeftOverSearch, SearchCause, SearchContext, SearchProgress};
 use super::plan::{JobOrigin, PlannedTarget};
 use crate::metrics::scrape_buffer::ScrapedValue;
 use crate::metrics::series_limits::SeriesHash;
@@ -113,7 +113,12 @@ impl DueScrape {
     /// No lock is held during the search, so that the next scrape does not wait for it.
     fn end_left_over_series(&self, service: &ScrapeService) {
         let Some(mut search) = lock(&self.planned.slot.search).take() else { return };
-        if search.advance(service, self.at_ms) == SearchProgress::Unfinished {
+        let context = SearchContext {
+            queries: &service.queries,
+            writes: &service.writes,
+            roster: &service.roster(),
+        };
+        if search.advance(&context, self.at_ms) == SearchProgress::Unfinished {
             lock(&self.planned.slot.search).get_or_insert(search);
         }
     }
