@@ -87,7 +87,7 @@ fn nothing_is_forwarded_with_an_alertmanager_config_or_from_a_restored_backup() 
 /// The copy of the failed broker answers, so the answers look whole. But nobody takes new samples of its target.
 #[test]
 fn an_alert_stays_while_no_broker_scrapes_its_target() {
-    check_alert_of_unscraped_target("loopback", |name, args| TestStrobe::start_cluster(name, args));
+    check_alert_of_unscraped_target("loopback", TestStrobe::start_cluster);
 }
 
 #[test]
