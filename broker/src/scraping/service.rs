@@ -12,12 +12,14 @@ use crate::metrics::write_service::WriteService;
 use crate::parts::BrokerParts;
 use crate::peers::PeerClient;
 use crate::settings::config::BrokerConfig;
-use crate::system::clock::wall_ms;
+use crate::system::clock::{monotonic, wall_ms};
 use crate::system::threads::lock;
 use std::collections::{BTreeMap, HashMap};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
+use std::time::{Duration, Instant};
+use strobe_rules::rule_state::DataOutage;
 use strobe_rules::yaml::FileProblem;
 use strobe_scrape::config::PrometheusConfig;
 use strobe_scrape::exposition::{ExpositionReader, MetricMetadata};
@@ -66,8 +68,15 @@ pub(super) struct GeneratedConfig {
 pub(super) struct ScraperMembership {
     pub(super) roster: Arc<ScraperRoster>,
     pub(super) is_leaving: bool,
-    /// How many targets of each silent broker no other scrapes.
-    pub(super) unscraped: BTreeMap<u64, usize>,
+    /// By the broker that has failed.
+    pub(super) outages: BTreeMap<u64, ScrapeOutage>,
+}
+
+/// A time in which a broker was silent, and had targets that no other takes over.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ScrapeOutage {
+    pub(super) began_at: Instant,
+    pub(super) ended_at: Option<Instant>,
 }
 
 impl ScrapeService {
@@ -91,7 +100,7 @@ impl ScrapeService {
             membership: Mutex::new(ScraperMembership {
                 roster,
                 is_leaving: false,
-                unscraped: BTreeMap::new(),
+                outages: BTreeMap::new(),
             }),
             metadata: Mutex::default(),
             started_ms: wall_ms(),
@@ -161,16 +170,19 @@ impl ScrapeService {
         troubles.take(SHOWN_MAX).collect()
     }
 
-    /// Returns a warning for each failed broker that has left targets without a scraper. Its copy has no new samples.
-    pub(crate) fn unscraped_warnings(&self) -> Vec<String> {
-        let unscraped = lock(&self.membership).unscraped.clone();
-        let warnings = unscraped.into_iter().filter_map(|(id, count)| {
-            let address = self.peers.members().remove(&id)?;
-            Some(format!(
-                "broker {id} ({address}) has failed, and no other scrapes {count} of its targets"
-            ))
-        });
-        warnings.collect()
+    /// Returns the last time for which each broker has left targets without a scraper.
+    pub(crate) fn outages(&self) -> Vec<DataOutage> {
+        let now = monotonic();
+        let in_ms = |time: Duration| i64::try_from(time.as_millis()).unwrap_or(i64::MAX);
+        let describe = |(broker, outage): (&u64, &ScrapeOutage)| {
+            let ended_at = outage.ended_at.unwrap_or(now);
+            DataOutage {
+                reason: format!("its target lacks scrapes, because broker {broker} has failed"),
+                length_ms: in_ms(ended_at.saturating_duration_since(outage.began_at)),
+                ended_ago_ms: in_ms(now.saturating_duration_since(ended_at)),
+            }
+        };
+        lock(&self.membership).outages.iter().map(describe).collect()
     }
 
     pub(super) fn plan(&self) -> Option<Arc<ScrapePlan>> {

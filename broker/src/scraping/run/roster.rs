@@ -3,8 +3,8 @@
 //! A broker with nothing to scrape asks too, since its rules have to know when a failure leaves targets unscraped.
 
 use crate::cluster::run::PlaneHandle;
-use crate::scraping::plan::ScrapePlan;
-use crate::scraping::service::ScraperMembership;
+use crate::scraping::plan::{PlannedTarget, ScrapePlan};
+use crate::scraping::service::{ScrapeOutage, ScraperMembership};
 use crate::scraping::{ScrapeService, TARGET_IDS_PATH};
 use crate::system::clock::{elapsed_ms, monotonic};
 use crate::system::threads::lock;
@@ -31,6 +31,7 @@ struct SurveyedPeer {
     /// Those of its targets that no other broker has been seen to know, sorted. Its last list alone would not do: the
     /// others go on to drop targets after it has failed.
     unshared: Vec<TargetId>,
+    outage: Option<ScrapeOutage>,
     digest: u64,
     heard_at: Instant,
 }
@@ -86,10 +87,11 @@ impl RosterSurvey {
         });
         let plan = self.service.plan().unwrap_or_default();
         self.forget_shared_targets(&roster, &plan);
+        self.follow_outages(&roster, &plan);
 
-        let unscraped = self.count_unscraped(&roster, &plan);
+        let outages = self.others.iter().filter_map(|(id, peer)| Some((*id, peer.outage?)));
         *lock(&self.service.membership) =
-            ScraperMembership { roster, is_leaving: self.is_leaving, unscraped };
+            ScraperMembership { roster, is_leaving: self.is_leaving, outages: outages.collect() };
         if self.service.is_configured() { SURVEY_EVERY } else { IDLE_SURVEY_EVERY }
     }
 
@@ -102,15 +104,26 @@ impl RosterSurvey {
         }
     }
 
-    /// Counts the targets of each silent broker that no other takes over: those on loopback, and those only it knows.
-    fn count_unscraped(&self, roster: &ScraperRoster, plan: &ScrapePlan) -> BTreeMap<u64, usize> {
-        let silent = self.others.iter().filter(|(_, peer)| peer.targets.is_silent);
-        let counts = silent.map(|(broker, peer)| {
-            let local = plan.targets.values().filter(|planned| planned.target().is_local);
-            let left = local.filter(|planned| roster.scraper(planned.id, true) == Some(*broker));
-            (*broker, left.count() + peer.unshared.len())
-        });
-        counts.filter(|(_, count)| *count > 0).collect()
+    /// Notes which silent brokers have targets that no other takes over: those on loopback, and those only they know.
+    fn follow_outages(&mut self, roster: &ScraperRoster, plan: &ScrapePlan) {
+        let now = monotonic();
+        for (broker, peer) in &mut self.others {
+            let is_left = |planned: &PlannedTarget| {
+                planned.target().is_local && roster.scraper(planned.id, true) == Some(*broker)
+            };
+            let leaves_targets = peer.targets.is_silent
+                && (!peer.unshared.is_empty() || plan.targets.values().any(is_left));
+            if leaves_targets {
+                // A broker that fails again at once may not have scraped its targets in between.
+                let goes_on = |outage: &ScrapeOutage| {
+                    outage.ended_at.is_none_or(|ended_at| elapsed_ms(ended_at) < RESUME_MS)
+                };
+                let began_at = peer.outage.filter(goes_on).map_or(now, |outage| outage.began_at);
+                peer.outage = Some(ScrapeOutage { began_at, ended_at: None });
+            } else if let Some(outage) = &mut peer.outage {
+                outage.ended_at.get_or_insert(now);
+            }
+        }
     }
 
     fn follow_members(&mut self) -> Option<()> {
@@ -129,6 +142,7 @@ impl RosterSurvey {
             self.others.entry(id).or_insert_with(|| SurveyedPeer {
                 targets: PeerTargets::default(),
                 unshared: Vec::new(),
+                outage: None,
                 digest: 0,
                 heard_at: monotonic(),
             });
@@ -167,3 +181,5 @@ const SURVEY_EVERY: Duration = Duration::from_millis(250);
 const IDLE_SURVEY_EVERY: Duration = Duration::from_secs(2);
 const ANSWER_MS_MAX: u64 = 2_000;
 const SILENCE_MS_MAX: u64 = 5_000;
+/// Prometheus' default scrape interval.
+const RESUME_MS: u64 = 60_000;

@@ -6,6 +6,7 @@
 mod partial_waits;
 mod pause_waits;
 mod sample_age;
+mod unscraped_targets;
 
 use super::active_alert::{ActiveAlert, AlertProvenance, BACKLOG_MS, DoubtCause, ENDED_SERIES_MS};
 use super::data_gap::{DataGap, SETTLE_MS, WINDOW_WAIT_MS_MAX};
@@ -19,6 +20,7 @@ use crate::rule_file::{AlertHolding, MissingSeriesEffects, RuleDefinition};
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use strobe_promql::{SeriesLabels, SeriesOwner, SeriesOwners};
+use unscraped_targets::UnscrapedInputs;
 
 /// Gathers evidence about the alerts of one rule in one round.
 pub(super) struct EvidenceGatherer<'a> {
@@ -32,6 +34,7 @@ pub(super) struct EvidenceGatherer<'a> {
     answered: &'a HashSet<SeriesLabels>,
     answers: HashMap<String, Result<SeriesIndex, String>>,
     inputs: Option<RecordedInputs>,
+    unscraped: Option<Vec<UnscrapedInputs>>,
     end: EndEvidence,
     /// Made when it is first needed.
     late: OnceCell<Option<LateSampleSearch<'a>>>,
@@ -90,6 +93,7 @@ impl<'a> EvidenceGatherer<'a> {
             answered,
             answers: HashMap::new(),
             inputs: None,
+            unscraped: None,
             end,
             late: OnceCell::new(),
         }
@@ -209,6 +213,10 @@ impl<'a> EvidenceGatherer<'a> {
         alert: &ActiveAlert,
         round: &mut EvaluationRound<'_>,
     ) -> AbsenceVerdict {
+        if let Some(reason) = self.unscraped_reason(alert, round) {
+            return AbsenceVerdict::Unknown(DoubtCause::Outage, reason);
+        }
+
         let verdict = self.judge_data(alert, round);
         if let Some(gap) = self.gap
             && matches!(verdict, AbsenceVerdict::Cleared)

@@ -49,7 +49,7 @@ pub(super) struct LossyFailure {
 }
 
 #[derive(Default)]
-struct InputSeries {
+pub(super) struct InputSeries {
     by_instance: HashMap<String, Vec<SeriesLabels>>,
 }
 
@@ -243,15 +243,19 @@ impl<'a> LateSampleSearch<'a> {
 impl InputSeries {
     /// If the query fails, the rule follows its result as Prometheus would.
     fn read(query: &str, round: &mut EvaluationRound<'_>) -> Self {
+        Self::new(round.query(query).unwrap_or_default().samples)
+    }
+
+    pub(super) fn new(samples: Vec<RecordedSample>) -> Self {
         let mut inputs = Self::default();
-        for RecordedSample { labels, .. } in round.query(query).unwrap_or_default().samples {
+        for RecordedSample { labels, .. } in samples {
             inputs.by_instance.entry(labels.value(INSTANCE).to_owned()).or_default().push(labels);
         }
         inputs
     }
 
     /// Returns whether one of these may have a share in `result`.
-    fn feeds(&self, result: &SeriesLabels, round: &EvaluationRound<'_>) -> bool {
+    pub(super) fn feeds(&self, result: &SeriesLabels, round: &EvaluationRound<'_>) -> bool {
         let instance = result.value(INSTANCE);
         let of_host = self.by_instance.get(instance).filter(|_| !instance.is_empty());
         let of_all = instance.is_empty().then(|| self.by_instance.values());

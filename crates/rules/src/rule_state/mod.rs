@@ -47,6 +47,8 @@ mod source;
 mod subset_index;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod unscraped_target_tests;
 
 pub use active_alert::ActiveAlert;
 #[doc(hidden)]

@@ -82,6 +82,12 @@ pub trait RuleDataSource {
         None
     }
 
+    /// Returns the recent times in which a failed broker has left scrape targets without a scraper.
+    #[doc(hidden)]
+    fn scrape_outages(&mut self) -> Vec<DataOutage> {
+        Vec::new()
+    }
+
     /// Returns the reason if a query of the present rule has lacked samples that some agent still has.
     #[doc(hidden)]
     fn late_notice(&mut self) -> Option<&'static str> {

@@ -113,20 +113,15 @@ fn check_alert_of_unscraped_target(name: &str, start: impl Fn(&str, &[&str]) -> 
     await_text(&client, "/api/v1/alerts", "firing");
     await_series(&client, &format!("timestamp(trouble) > {}", now_ms() / 1000 + 4), 1);
 
-    // The first reason is about the last samples of the broker, and goes when its copy is trusted.
     all[0].broker.kill();
-    let reason = "partial: broker 1 (";
-    let alerts = client.wait_for("/api/v1/alerts", |alerts| {
-        let text = alerts.to_string();
-        let is_settled = !text.contains("is not connected") && !text.contains("did not respond");
-        text.contains(reason) && is_settled || alerts["data"]["alerts"] == json!([])
+    client.wait_for("/api/v1/alerts", |alerts| {
+        assert_ne!(alerts["data"]["alerts"], json!([]));
+        alerts.to_string().contains("its target lacks scrapes, because broker 1 has failed")
     });
-    let text = alerts.to_string();
-    assert!(text.contains("has failed, and no other scrapes 1 of its targets"), "{text}");
 
     all[0].restart();
     client.wait_for("/api/v1/alerts", |alerts| {
         let text = alerts.to_string();
-        text.contains("firing") && !text.contains("partial")
+        text.contains("firing") && !text.contains("unknownReason")
     });
 }

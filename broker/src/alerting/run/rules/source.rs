@@ -173,9 +173,7 @@ impl RuleDataSource for BrokerDataSource<'_> {
 
         // The store logs its own failures, and `ALERTS` is written again within seconds.
         drop(self.flush());
-        let mut answer =
-            self.evaluate(expression, at_ms, left_ms).map_err(|why| self.explain(&why))?;
-        answer.warnings.extend(self.environment.scraping.unscraped_warnings());
+        let answer = self.evaluate(expression, at_ms, left_ms).map_err(|why| self.explain(&why))?;
         Ok(QueryAnswer::from_output(answer.output)?.with_warnings(answer.warnings))
     }
 
@@ -283,6 +281,10 @@ impl RuleDataSource for BrokerDataSource<'_> {
             length_ms: 0,
             ended_ago_ms: i64::try_from(answering_ms).unwrap_or(i64::MAX),
         })
+    }
+
+    fn scrape_outages(&mut self) -> Vec<DataOutage> {
+        self.environment.scraping.outages()
     }
 
     fn late_notice(&mut self) -> Option<&'static str> {
