@@ -358,6 +358,14 @@ fn the_wait_for_a_sample_after_a_failure_has_a_limit() {
     }
 }
 
+/// The slow series is sent once, 10 s before the failure. If that sample had a successor, another would have followed.
+#[test]
+fn a_sample_from_just_before_a_failure_is_not_doubted_for_long() {
+    let course = Course { away: 10..SECONDS, has_copy: true, slow_interval_s: SECONDS, ..STEADY };
+    let changes = course.changes("expr: 'g{pace=\"slow\"} > 0', for: 20s");
+    assert!(matches!(changes.first(), Some(20..=62)), "{changes:?}");
+}
+
 /// The timer stands still while the broker is away, and does not begin again.
 #[test]
 fn series_out_of_reach_do_not_restart_for() {

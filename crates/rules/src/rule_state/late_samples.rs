@@ -13,7 +13,7 @@
 //! drop a real one. The inputs are the series of the rule's first selector. Each query is asked at most once a round.
 
 use super::active_alert::BACKLOG_MS;
-use super::data_gap::{DataGap, SETTLE_MS};
+use super::data_gap::{DataGap, FAILOVER_MS, SETTLE_MS};
 use super::data_outage::{DataOutage, RESUME_MS};
 use super::round::{EvaluationRound, INSTANCE, labels_agree};
 use super::source::{QueryAnswer, RecordedSample};
@@ -61,9 +61,13 @@ impl LossyFailure {
             return None;
         }
 
-        // A sample that has come since the last query is news. A wait for its successor could lose a short event.
+        // If a sample had a successor by the failure, its series is sent at least that often. So once twice its age at
+        // the failure has passed without another, it was the last.
         let failed_ms = round.now_ms - outage.ended_ago_ms;
-        let trusted_from_ms = failed_ms.min(previous_ms.unwrap_or(round.query_ms));
+        let last_from_ms = failed_ms - (outage.ended_ago_ms - FAILOVER_MS).max(0) / 2;
+
+        // A sample that has come since the last query is news. A wait for its successor could lose a short event.
+        let trusted_from_ms = last_from_ms.min(previous_ms.unwrap_or(round.query_ms));
         Some(Self { outage, trusted_from_ms })
     }
 }
