@@ -7,6 +7,7 @@
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { query } from "../support/client.mjs";
 import { sequence } from "../support/float-data.mjs";
 import { encode, postWrite, snappy } from "../support/remote-write.mjs";
 import { startBroker, startCluster, until, untilBalanced } from "../support/servers.mjs";
@@ -42,6 +43,12 @@ export async function startAgedBrokers({ brokerCount, args, tiers }, history, ru
 
   const hasExpired = (horizon) => horizon.rawFromMs >= tiers.rawFromMs && horizon.minutesFromMs >= tiers.minutesFromMs;
   await waitForStores(brokers, "the old files have expired", (broker) => hasExpired(horizonOf(broker)));
+
+  // After a restart, answers rightly warn until each broker has compared its disk with its copy.
+  for (const broker of brokers) {
+    const hasStarted = async () => !(await query(broker, "count(era_marker)")).warnings?.length;
+    await until("answers have no warning", hasStarted, POLLING);
+  }
   return brokers;
 }
 
