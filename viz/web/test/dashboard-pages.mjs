@@ -351,6 +351,8 @@ test("bad input is refused or cut short, and the page says so", async () => {
     await sees(page, "the limit is 16 MiB");
     await submit(Buffer.from('{\n"title": "x",\n}'));
     await sees(page, /line 3/);
+    await submit(Buffer.from('{\r\n"title": "Größe"\r\n}', "latin1"));
+    await sees(page, "Cannot read dashboard.json: line 2 is not valid UTF-8. Save the file as UTF-8.");
 
     // Whitespace does not count towards the 4 MiB of a dashboard.
     await submit(Buffer.from(text.padEnd(5 << 19), "utf16le"));

@@ -10,6 +10,7 @@ import { useKeptFields } from "../../../ui/kept-fields";
 import { errorSentence } from "../../../ui/text";
 import { dashboardLink, emptyDashboard, hasStatus, saveDashboard } from "../api";
 import { FolderField } from "../folder-field";
+import { readTextFile } from "./text-file";
 
 /** The broker's limit. Checking it here spares reading and sending a file that would be refused. */
 const FILE_BYTES_MAX = 16 * 1024 * 1024;
@@ -40,7 +41,8 @@ export function ImportDialog({ folder }: { folder: string }): VNode {
 
   const submit = async () => {
     if (!file && !values.text.trim()) throw new Error("Choose a file, or paste the JSON.");
-    const body = { text: await readText(file ?? new Blob([values.text])) };
+    checkSize(file ?? new Blob([values.text]));
+    const body = { text: file ? await readTextFile(file) : values.text };
     try {
       const query = { folder: values.folder || null, overwrite: overwrite ? ("1" as const) : null };
       location.hash = dashboardLink((await request("POST", "/api/strobe/v1/dashboards/import", { query, body })).uid);
@@ -68,12 +70,9 @@ export function ImportDialog({ folder }: { folder: string }): VNode {
   );
 }
 
-/** Windows tools write UTF-16, which a byte order mark reveals. */
-async function readText(blob: Blob): Promise<string> {
+function checkSize(blob: Blob): void {
   if (blob.size > FILE_BYTES_MAX) {
     const size = format(blob.size, "bytes");
     throw new Error(`This file has ${size}, and the limit is 16 MiB. Split the dashboard into several.`);
   }
-  const bytes = new Uint8Array(await blob.arrayBuffer());
-  return new TextDecoder({ 255: "utf-16le", 254: "utf-16be" }[bytes[0] ?? 0] ?? "utf-8").decode(bytes);
 }
