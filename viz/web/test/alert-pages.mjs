@@ -108,6 +108,15 @@ test("an alert shows its chart and threshold, and leads to its runbook and its r
     await page.locator("pre", { hasText: ALWAYS.expr }).waitFor();
   }));
 
+test("a runbook links to other runbooks, and names the manual's pages", () =>
+  visit("#/alerts/runbook?name=Runbooks", async (page) => {
+    await sees(page, "Each default rule (docs/reference/default-rules.md) links to its section.");
+    assert.deepEqual(await page.locator(".prose a").allInnerTexts(), ["findings"]);
+
+    await follow(page, "findings");
+    await page.getByRole("heading", { name: "Findings", exact: true }).waitFor();
+  }));
+
 test("the fleet and the host show the alert, without the alert pages' code", () =>
   visit("#/", async (page) => {
     await page.locator(".host-card .tag", { hasText: /\d alert/ }).waitFor();

@@ -4,7 +4,7 @@ import { Lexer, type MarkedToken, Parser, type Token, type Tokens } from "marked
 import { type ComponentChildren, h } from "preact";
 import { htmlNodes, TextHeading, TextImage, TextLink } from "./safe-html";
 
-export { htmlNodes };
+export { htmlNodes, nodes as tokenNodes };
 
 export function markdownNodes(text: string): ComponentChildren {
   const tokens = Lexer.lex(text);

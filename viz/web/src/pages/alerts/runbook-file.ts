@@ -1,25 +1,39 @@
-// Splits docs/runbooks.md into its runbooks.
+// Splits docs/runbooks.md into its runbooks, and renders them. Load it with `import()`, since it needs the parser.
+
+import { Lexer, type Token, walkTokens } from "marked";
+import type { ComponentChildren } from "preact";
+import { alertsLink } from "../../app/links";
+import { tokenNodes } from "../../ui/markdown-nodes";
+import { linkTarget } from "./labels";
 
 export interface Runbook {
   title: string;
-  body: string;
+  render(): ComponentChildren;
 }
 
-/** Cuts the file at its headings. A `#` inside a code block is a comment. */
+/** Cuts the file at its headings. A heading without text of its own is no runbook. */
 export function runbooksOf(markdown: string): Runbook[] {
-  const all: Runbook[] = [];
-  let isCode = false;
-  for (const line of markdown.split(/\r?\n/)) {
-    if (line.trimStart().startsWith("```")) isCode = !isCode;
-    const title = isCode ? undefined : /^#+ (.*)/.exec(line)?.[1];
-    if (title) all.push({ title, body: "" });
-    else if (all.length > 0) all.at(-1)!.body += `${line}\n`;
+  const tokens = Lexer.lex(markdown);
+  walkTokens(tokens, redirectLink);
+
+  const sections: { title: string; body: Token[] }[] = [];
+  for (const token of tokens) {
+    if (token.type === "heading") sections.push({ title: token.text, body: [] });
+    else if (token.type !== "space") sections.at(-1)?.body.push(token);
   }
-  return all.filter(({ body }) => body.trim());
+  return sections
+    .filter(({ body }) => body.length > 0)
+    .map(({ title, body }) => ({ title, render: () => tokenNodes(body) }));
 }
 
-/** `name` is a title or its anchor. */
-export function findRunbook(all: Runbook[], name: string): Runbook | undefined {
-  const anchorOf = (title: string) => title.toLowerCase().replaceAll(" ", "-");
-  return all.find(({ title }) => anchorOf(title) === anchorOf(name));
+/** An anchor leads to another runbook. The other pages of the manual are not served, so they are named instead. */
+function redirectLink(token: Token): void {
+  if (token.type !== "link" || linkTarget(token.href) !== null) return;
+
+  if (token.href.startsWith("#")) {
+    token.href = alertsLink("runbook", { name: token.href.slice(1) });
+  } else {
+    const page = ` (docs/${token.href})`;
+    Object.assign(token, { type: "text", tokens: [...(token.tokens ?? []), { type: "text", raw: page, text: page }] });
+  }
 }

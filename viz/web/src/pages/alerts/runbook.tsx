@@ -1,18 +1,15 @@
 // Shows one section of docs/runbooks.md. The file is part of the dashboard, so it needs no internet access.
-// Only the Markdown that this file uses is supported.
 
-import type { ComponentChildren } from "preact";
 import { getText } from "../../api/client";
 import { useQuery } from "../../api/query";
 import { alertsLink } from "../../app/links";
 import { currentQuery } from "../../app/router";
 import { Hint, Notice } from "../../ui/status";
 import { sentence } from "../../ui/text";
-import { userLink } from "./parts";
-import { findRunbook, type Runbook, runbooksOf } from "./runbook-file";
+import type { Runbook } from "./runbook-file";
 
 export function RunbookSection() {
-  const { data, error } = useQuery((signal) => getText("/runbooks.txt", signal).then(runbooksOf), []);
+  const { data, error } = useQuery(loadRunbooks, []);
   return (
     <article class="sheet prose">
       {data && <RunbookText all={data} name={currentQuery().get("name") ?? ""} />}
@@ -30,7 +27,7 @@ function RunbookText({ all, name }: { all: Runbook[]; name: string }) {
     return (
       <>
         <h2>{found.title}</h2>
-        {blocks(found.body)}
+        {found.render()}
       </>
     );
 
@@ -48,44 +45,13 @@ function RunbookText({ all, name }: { all: Runbook[]; name: string }) {
   );
 }
 
-function blocks(body: string): ComponentChildren {
-  // Between the fences, text and code alternate. A label such as "*Check:*" starts a paragraph, so that it stands out.
-  return body
-    .split(/^ *```.*\n/m)
-    .map((part, i) =>
-      i % 2 === 1 ? <pre key={part}>{part.trimEnd()}</pre> : part.split(/\n\n|\s(?=\*[A-Z]\w*:\*)/).map(paragraph),
-    );
+async function loadRunbooks(signal: AbortSignal): Promise<Runbook[]> {
+  const [markdown, { runbooksOf }] = await Promise.all([getText("/runbooks.txt", signal), import("./runbook-file")]);
+  return runbooksOf(markdown);
 }
 
-function paragraph(source: string): ComponentChildren {
-  const [lead = "", ...items] = source.trim().split(/^(?:-|\d+\.) /m);
-  const List = /^\d+\. /m.test(source) ? "ol" : "ul";
-  return (
-    <>
-      {lead && <p>{inline(lead)}</p>}
-      {items.length > 0 && (
-        <List>
-          {items.map((item) => (
-            <li key={item}>{inline(item)}</li>
-          ))}
-        </List>
-      )}
-    </>
-  );
-}
-
-function inline(source: string): ComponentChildren {
-  return source
-    .split(/(`[^`]+`|\*\*[^*]+\*\*|\*[^*]+\*|\[[^\]]+\]\([^)]+\))/)
-    .map((part, i) => (i % 2 === 0 ? part : markup(part)));
-}
-
-function markup(part: string): ComponentChildren {
-  if (part.startsWith("`")) return <code>{part.slice(1, -1)}</code>;
-  if (part.startsWith("*")) return <b>{inline(part.replaceAll("*", ""))}</b>;
-
-  // The other pages of the manual are not served, so they are named instead.
-  const [label = "", target = ""] = part.slice(1, -1).split("](");
-  if (target.startsWith("#")) return <a href={alertsLink("runbook", { name: target.slice(1) })}>{label}</a>;
-  return userLink(target, label) ?? `${label} (docs/${target})`;
+/** `name` is a title or its anchor. */
+function findRunbook(all: Runbook[], name: string): Runbook | undefined {
+  const anchorOf = (title: string) => title.toLowerCase().replaceAll(" ", "-");
+  return all.find(({ title }) => anchorOf(title) === anchorOf(name));
 }
