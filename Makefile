@@ -1,6 +1,6 @@
 # Two commands: `make run` and `make test`. Both do all their own set-up.
 # And `make cluster`: three brokers with Redis and Sentinels on this machine.
-.PHONY: run cluster test test-all test-rest drills test-hardware test-kubernetes test-cross web api lint check compat release-check tune perf bench package agent-small install-c soak soak-week check-run setup-run setup-cluster setup-test setup-kubernetes setup-lint setup-bench setup-perf setup-package clean
+.PHONY: run cluster test test-all test-rest drills test-hardware test-kubernetes test-cross web api lint check release-check tune perf bench package agent-small install-c soak soak-week check-run setup-run setup-cluster setup-test setup-kubernetes setup-lint setup-bench setup-perf setup-package clean
 
 # One unit for each crate takes the least CPU time, but leaves further cores idle while the broker compiles.
 run cluster: export CARGO_PROFILE_QUICK_CODEGEN_UNITS ?= $(shell [ "$$(nproc)" -le 2 ] && echo 1 || echo 16)
@@ -64,7 +64,7 @@ WITHOUT_TEST_FEATURES = --workspace --exclude strobe-test-features
 # Puts the agent that is shipped among the other release builds.
 SHIPPED_AGENT = scripts/agent-build && cd "$${CARGO_TARGET_DIR:-target}" && install agent/strobe-agent release/
 
-# Before a release: all tests with every seed, the drills, an upgrade, the builds that users make, the public API, and the agents' sizes.
+# Before a release: all tests with every seed, the drills, an upgrade, the builds that users make, and the agents' sizes.
 # It resumes after the steps that have passed. ARGS selects steps: see `scripts/release-check --help`.
 release-check: setup-test web
 	scripts/release-check $(ARGS)
@@ -75,9 +75,6 @@ tune: setup-run web
 	[ $(PROGRAM) != strobe-kernel ] || scripts/setup kernel
 	cargo build --profile tune $(WITHOUT_TEST_FEATURES) --bin $(PROGRAM)
 
-# Fails if the public Rust API of the last release is broken.
-compat: setup-run
-	scripts/compat
 
 # The dashboard: bundled from the npm registry into viz/web/dist, embedded by viz/build.rs.
 web: viz/web/dist/index.html

@@ -31,10 +31,7 @@ use values::{
     spool_bytes, spool_memory_bytes,
 };
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_config::*;
 #[cfg(feature = "logs")]
-#[doc(hidden)]
 pub use crate::logs::config::flags::{join_log_globs, merge_log_flags};
 
 /// How a host is watched.
@@ -245,7 +242,6 @@ impl AgentConfig {
     /// Returns this configuration with the collectors `container` and `systemd_failed`, unless they are disabled or
     /// the installation is older than they are. There, cAdvisor may report the same series, and units that failed
     /// long ago would all alert at the upgrade.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_installation_defaults(&self) -> Self {
         #[cfg_attr(feature = "small", expect(unused_mut, reason = "it has no such collector"))]
@@ -280,7 +276,6 @@ impl AgentConfig {
     }
 
     /// Returns a sampler for this configuration. Unlike [`Sampler::new`], it applies the filters of mounts and devices.
-    #[doc(hidden)]
     #[must_use]
     pub fn sampler(&self, clock: fn() -> u64, table: Arc<SchemaTableState>) -> Sampler {
         let mut sampler = Sampler::with_filters(

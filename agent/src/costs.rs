@@ -5,9 +5,6 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::time::Duration;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_costs::*;
-
 /// What a collector costs.
 #[derive(Clone, PartialEq, Debug)]
 pub struct CollectorCost {

@@ -254,32 +254,26 @@ impl ExporterConnection {
 }
 
 fn parse(head: &[u8]) -> ExporterRequest {
-    let ended = head.windows(4).any(|part| part == b"\r\n\r\n");
     if HEAD_BYTES_MAX < head.len() {
         return ExporterRequest::TooLarge;
     }
-    if !ended {
-        return ExporterRequest::Partial;
+
+    let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
+    let mut request = httparse::Request::new(&mut headers);
+    match request.parse(head) {
+        Ok(httparse::Status::Complete(_)) => {}
+        Ok(httparse::Status::Partial) => return ExporterRequest::Partial,
+        Err(httparse::Error::TooManyHeaders) => return ExporterRequest::TooLarge,
+        Err(_) => return ExporterRequest::Malformed,
     }
 
-    // Only the request line decides which page is served.
-    let line = head.split(|byte| *byte == b'\r').next().unwrap_or(&[]);
-    let mut words = line.split(|byte| *byte == b' ');
-    let (method, target, version) = (words.next(), words.next(), words.next());
-    let (Some(method), Some(target), Some(version), None) = (method, target, version, words.next())
-    else {
-        return ExporterRequest::Malformed;
-    };
-    if !version.starts_with(b"HTTP/1.") || !target.starts_with(b"/") {
-        return ExporterRequest::Malformed;
-    }
-
-    let path = target.split(|byte| *byte == b'?').next().unwrap_or(target);
-    match (method, path) {
-        (b"GET", b"/metrics") => ExporterRequest::Metrics,
-        (b"GET", b"/") => ExporterRequest::Index,
-        (b"GET", b"/-/healthy") => ExporterRequest::Healthy,
-        (b"GET", _) => ExporterRequest::NotFound,
+    let path = request.path.and_then(|target| target.split('?').next()).unwrap_or_default();
+    match (request.method, path) {
+        _ if !path.starts_with('/') => ExporterRequest::Malformed,
+        (Some("GET"), "/metrics") => ExporterRequest::Metrics,
+        (Some("GET"), "/") => ExporterRequest::Index,
+        (Some("GET"), "/-/healthy") => ExporterRequest::Healthy,
+        (Some("GET"), _) => ExporterRequest::NotFound,
         _ => ExporterRequest::Method,
     }
 }
@@ -329,6 +323,7 @@ const LISTENER: Token = Token(usize::MAX - 1);
 const STOP: Token = Token(usize::MAX - 2);
 const PEERS_MAX: usize = 32;
 const HEAD_BYTES_MAX: usize = 8 << 10;
+const HEADERS_MAX: usize = 128;
 const CONNECTION_TIMEOUT_NS: u64 = 5_000_000_000;
 const SWEEP: Duration = Duration::from_secs(1);
 /// How long a scrape waits for the collectors that may hang, and then again for file systems.

@@ -7,9 +7,6 @@ use std::fmt::Write;
 use std::time::Duration;
 use strobe_wire::schema::{Column, ColumnKind, Labels, is_label_name, is_metric_name};
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_exposition::*;
-
 /// The `Content-Type` of [`ExpositionWriter::text`].
 pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 

@@ -3,9 +3,6 @@
 //! The sampler's thread reads values and seals them into frames, and the network loop sends those. Data
 //! passes between them only through the [`ring`] and the table of [`schemas`]. [`run`] starts both.
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_root::*;
-
 pub mod config;
 #[cfg(any(fuzzing, feature = "fuzz"))]
 pub mod fuzz;
@@ -40,7 +37,6 @@ pub mod state;
 pub mod uplink;
 
 #[cfg(feature = "logs")]
-#[doc(hidden)]
 pub mod logs;
 
 pub mod run;
@@ -55,5 +51,3 @@ pub mod exporter;
 pub mod exposition;
 mod family_notes;
 mod installation;
-
-mod deprecated;

@@ -14,9 +14,6 @@ use std::fs;
 use std::path::Path;
 use strobe_wire::shared_sort::SharedSort;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_machine::*;
-
 /// What identifies the hardware that an agent runs on.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct MachineIdentity {

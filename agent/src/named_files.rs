@@ -8,7 +8,6 @@ impl AgentConfig {
     ///
     /// # Errors
     /// A file cannot be used.
-    #[doc(hidden)]
     pub fn check_named_files(&self) -> Result<Vec<String>, String> {
         if let Some(syslog) = LogsConfig::of(self).map_err(|why| why.to_string())?.syslog {
             syslog.check_files().map_err(|why| format!("syslog over TLS: {why}"))?;

@@ -66,9 +66,6 @@ use strobe_wire::pki::EnrolmentToken;
 use strobe_wire::secret_source::SecretSource;
 use threads::spawn;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_run::*;
-
 /// A running agent.
 #[derive(Debug)]
 pub struct Agent {
@@ -108,7 +105,6 @@ impl Agent {
 
     /// Returns the status of log delivery, or `None` if no log input is configured.
     #[cfg(feature = "logs")]
-    #[doc(hidden)]
     #[must_use]
     pub fn log_status(&self) -> Option<LogUplinkStatus> {
         self.status.logs.status()

@@ -49,12 +49,6 @@ pub use file_list::{FileDescription, describe_files};
 pub use row::{SectionRow, TickTime};
 pub use scores::ScoringMode;
 
-#[expect(deprecated, reason = "released under this path")]
-pub use crate::deprecated::sampler::kept_files;
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_sampler::*;
-
 /// Reads the host: runs the enabled collectors when they are due, and hands out their rows.
 #[derive(Debug)]
 pub struct Sampler {

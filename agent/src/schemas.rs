@@ -17,9 +17,6 @@ use strobe_wire::message::packed_schema::{pack, unpack};
 use strobe_wire::message::{ControlMessage, encode};
 use strobe_wire::schema::Schema;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_schemas::*;
-
 /// The table of schemas by id, shared between threads.
 #[derive(Debug, Default)]
 pub struct SchemaTableState {

@@ -12,9 +12,6 @@ use strobe_wire::frame::{
 };
 use strobe_wire::ids::{BootId, HostId, SchemaId, Seq};
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_sealer::*;
-
 /// Numbers and seals the frames of one boot. Call [`Self::begin`] at the start of every tick.
 #[derive(Debug)]
 pub struct FrameSealer {

@@ -29,9 +29,6 @@ use strobe_wire::at_rest;
 use strobe_wire::ids::{BootId, HostId};
 use strobe_wire::pki::{CertificateRole, PkiError, TlsIdentity, write_private};
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_state::*;
-
 /// An agent's state directory, locked.
 #[derive(Debug)]
 pub struct StateDirectory {

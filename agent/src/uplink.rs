@@ -60,13 +60,8 @@ use strobe_wire::link::{
     Alpn, CloseReason, ConnId, DialMode, DistrustReason, LinkError, LinkEvent, QuicLink,
     ReceiveProgress, StreamId,
 };
-use strobe_wire::message::{
-    ControlMessage, Hello, HostQuestionKind, IncomingMessage, MessageReader, encode,
-};
+use strobe_wire::message::{ControlMessage, Hello, IncomingMessage, MessageReader, encode};
 use strobe_wire::pki;
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_uplink::*;
 
 /// The configuration of an uplink.
 #[derive(Clone, Debug)]
@@ -347,7 +342,7 @@ impl Uplink {
                 self.fail(
                     now,
                     why.to_string(),
-                    *why == CloseReason::Silence || why.is_port_closed(),
+                    matches!(why, CloseReason::Silence | CloseReason::PortClosed),
                 );
             }
             (
@@ -411,7 +406,7 @@ impl Uplink {
             self.false_alarms.note_return(now);
         }
         self.reader = MessageReader::default();
-        self.frames = link.frame_writer(conn);
+        self.frames = FrameWriter::default();
         let Some(stream) = link.open(conn) else {
             link.close(now, conn, "an agent needs a stream");
             return self.fail(now, "the broker does not allow opening a stream".to_owned(), false);
@@ -421,11 +416,8 @@ impl Uplink {
         let (acknowledged_seq, silent) = (self.status.acknowledged_seq, self.brokers.silent());
         let mut messages = Vec::with_capacity(4);
 
-        // The broker answers `Hello`, so all that it needs for the answer is sent first. An older broker
-        // would not understand `Clock`.
-        if let Some(TickTime { wall_ns, boottime_ns }) =
-            self.clocks.filter(|_| link.knows_clocks(conn))
-        {
+        // The broker answers `Hello`, so all that it needs for the answer is sent first.
+        if let Some(TickTime { wall_ns, boottime_ns }) = self.clocks {
             messages.push(encode(&ControlMessage::Clock { wall_ns, boottime_ns }));
         }
 
@@ -496,10 +488,7 @@ impl Uplink {
                 self.state = UplinkState::Streaming { conn, stream, progress: now };
                 self.on_welcome(now, stored_seq, &version);
 
-                // An older broker would not understand the configuration status.
-                if link.knows_fleet_config(conn) {
-                    self.chunks.extend(self.fleet.welcomed());
-                }
+                self.chunks.extend(self.fleet.welcomed());
             }
             (ControlMessage::Ack { boot, seq }, UplinkState::Streaming { conn, stream, .. })
                 if boot == self.hello.boot =>
@@ -521,10 +510,6 @@ impl Uplink {
             (ControlMessage::Brokers(members), _) => {
                 self.brokers.set_members(members);
                 self.watch_port(link, conn);
-            }
-            (ControlMessage::Burst, UplinkState::Streaming { .. }) => {
-                // Id 0 means that no answer is expected.
-                self.fleet.push_question(0, HostQuestionKind::Burst);
             }
             (ControlMessage::Ask { id, what }, UplinkState::Streaming { .. }) => {
                 self.fleet.push_question(id, what);

@@ -15,7 +15,8 @@ use strobe_journal::{CommitMethod, Journal, RecoveredJournal};
 fn commits(criterion: &mut Criterion) {
     let dir = std::env::temp_dir().join(format!("strobe-bench-journal-{}", std::process::id()));
     let RecoveredJournal { mut journal, .. } =
-        Journal::recover(&dir, &mut |_, _| ()).expect("a new journal");
+        Journal::recover(&dir, strobe_journal::ScanBounds::WIDE, &mut |_, _| ())
+            .expect("a new journal");
     let row = [7; ROW_BYTES];
     let mut group = criterion.benchmark_group("journal");
     for rows in [1, 50, 1_000] {

@@ -28,10 +28,6 @@ pub struct Broker {
     dispatch: fn(&Services, &ApiRequest, &Requester, &CallerHandle) -> HttpAnswer,
 }
 
-// The released type had these traits, and ureq's agent lacks them. After a panic, the next request fails or works.
-impl std::panic::UnwindSafe for Broker {}
-impl std::panic::RefUnwindSafe for Broker {}
-
 impl Broker {
     /// Starts a broker on the state directory `config.dir`.
     ///
@@ -138,7 +134,6 @@ impl Broker {
     }
 
     /// Names the file with the CA certificate that a job has to trust when it reports to the dashboard.
-    #[doc(hidden)]
     pub fn set_dashboard_authority(&self, file: &std::path::Path) {
         self.running.services.hosts.jobs.set_authority_file(file);
     }
@@ -147,7 +142,6 @@ impl Broker {
     ///
     /// # Errors
     /// The system gives no random bytes.
-    #[doc(hidden)]
     pub fn local_link(&self) -> std::io::Result<String> {
         self.running
             .services

@@ -5,9 +5,6 @@
 //!
 //! The modules below are listed from the top down. Each may import only those after it, which a test checks.
 
-// Released names and paths.
-mod deprecated;
-
 mod public_paths;
 
 #[cfg(any(fuzzing, feature = "fuzz"))]
@@ -80,26 +77,18 @@ mod http;
 // Clocks, threads, redb files.
 mod system;
 
-#[doc(hidden)]
 pub use alerting::files::check_prometheus_config;
 pub use alerting::files::{read_routing, routing_request_body};
-#[doc(hidden)]
 pub use alerting::loki_files::{TenantFolders, loki_rule_paths};
 pub use broker::Broker;
-#[doc(hidden)]
 pub use forwarding::keys::{check_aggregator_config, is_aggregator_config};
 pub use http::requester::{Requester, RequesterRole};
 pub use metrics::live_feed::{FeedUpdate, Subscription};
 pub use public_paths::*;
-#[doc(hidden)]
 pub use run::named_files::check_named_files;
 pub use settings::config::BrokerConfig;
-#[doc(hidden)]
 pub use strobe_store::schema_bytes;
 pub use system::error::BrokerError;
 pub use system::state_errors::DirError;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_root::*;
-#[doc(hidden)]
 pub use cluster::secret::create_cluster_secret;

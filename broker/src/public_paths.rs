@@ -2,13 +2,11 @@
 
 pub use crate::access::audit;
 pub use crate::hosts::{certificates, checks as host_checks};
+pub use crate::metrics::write_error::WriteError;
 pub use crate::metrics::{ingest, live_feed, remote_write, writer};
 pub use crate::operations::{backup, scaling, vitals};
 pub use crate::settings::durability;
-#[doc(hidden)]
 pub use crate::storage::bucket::{BucketStatus, keys::open_archive};
-#[doc(hidden)]
-pub use crate::storage::downgrade::{EarlierVersion, downgrade};
 pub use crate::storage::{host_events, registry, remote_config, tokens, trust};
 
 /// The broker's settings: one table of keys, and the typed values they become.
@@ -25,14 +23,11 @@ pub mod control {
 /// What a dashboard asks of its broker for itself: a certificate for HTTPS, and the first administrator's token.
 pub mod dashboard {
     pub use crate::api::dashboard::*;
-    #[doc(hidden)]
     pub use crate::hosts::devices;
-    #[doc(hidden)]
     pub use crate::http::packed_answer::{PACKED_PARAM, PACKED_TYPE, PackedAnswer};
 }
 
 /// Reads dashboard files as a broker does, for `strobe dashboards`.
-#[doc(hidden)]
 pub mod dashboard_files {
     pub use crate::dashboards::file::{DashboardFile, DashboardFileError};
     pub use crate::dashboards::json_text::{indent, member};
@@ -40,7 +35,6 @@ pub mod dashboard_files {
 }
 
 /// Restores from an archive as a broker does, for `strobe restore`.
-#[doc(hidden)]
 pub mod archive_restore {
     pub use crate::operations::restore::download::{DownloadedSnapshot, SnapshotDownload};
     pub use crate::operations::restore::folders::{ArchiveFolders, BrokerPlace};

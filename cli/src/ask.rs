@@ -1,10 +1,11 @@
 //! Sends requests to a running broker, over the control socket in its state directory or over HTTP.
 
+use crate::error::CliError;
 use crate::http::{HttpClient, HttpCredentials};
+use crate::request_error::RequestError;
 use crate::settings::state_dir;
 use crate::waiting::{self, HEALTH_TIMEOUT, WAIT_MAX};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use serde_json::Value;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -46,20 +47,20 @@ pub(crate) struct PollingClient<'a> {
     transport: PollTransport,
 }
 
+#[derive(serde::Deserialize)]
+struct ErrorAnswer {
+    error: String,
+    #[serde(default)]
+    is_unknown_route: bool,
+}
+
 enum PollTransport {
     Http(HttpClient),
     Socket(PathBuf),
 }
 
-/// Why a poll has failed.
-pub(crate) enum PollError {
-    /// The same request may succeed later.
-    Temporary(String),
-    Final(String),
-}
-
 impl<'a> PollingClient<'a> {
-    pub(crate) fn new(to: &'a BrokerTarget) -> Result<Self, String> {
+    pub(crate) fn new(to: &'a BrokerTarget) -> Result<Self, CliError> {
         let transport = match &to.url {
             Some(url) => PollTransport::Http(HttpClient::new(url, &to.credentials)?),
             None => PollTransport::Socket(state_dir(to.dir.as_deref())?),
@@ -68,22 +69,18 @@ impl<'a> PollingClient<'a> {
     }
 
     /// Returns the body of the response.
-    pub(crate) fn send(&self, request: ApiRequest) -> Result<String, PollError> {
+    pub(crate) fn send(&self, request: ApiRequest) -> Result<String, CliError> {
         let answer = match &self.transport {
             PollTransport::Http(client) => client.ask(&request, POLL_TIMEOUT),
             PollTransport::Socket(dir) => ask_socket(dir, request, POLL_TIMEOUT),
         };
-        let answer = answer.map_err(PollError::Temporary)?;
-        body_or_error(self.to, &answer).map_err(|why| match answer.status {
-            429 | 499.. => PollError::Temporary(why),
-            _ => PollError::Final(why),
-        })
+        Ok(body_or_error(self.to, &answer?)?)
     }
 }
 
 impl LocalBroker {
     /// Sends a request without a body. Returns the body of the response, or the broker's error.
-    pub(crate) fn call(&self, method: &str, path: &str, query: &str) -> Result<String, String> {
+    pub(crate) fn call(&self, method: &str, path: &str, query: &str) -> Result<String, CliError> {
         self.call_with_body(method, path, query, "")
     }
 
@@ -94,11 +91,16 @@ impl LocalBroker {
         path: &str,
         query: &str,
         body: &str,
-    ) -> Result<String, String> {
+    ) -> Result<String, CliError> {
         // Over HTTP, the owner's routes do not exist.
-        let is_owners = |why: &str| self.is_remote() && why.ends_with("is not a path of this API");
-        call_with_body(&self.target()?, method, path, query, body)
-            .map_err(|why| if is_owners(&why) { NOT_OVER_HTTP.to_owned() } else { why })
+        call_with_body(&self.target()?, method, path, query, body).map_err(|why| {
+            match why.request() {
+                Some(RequestError::NoRoute { .. }) if self.is_remote() => {
+                    CliError::usage(NOT_OVER_HTTP)
+                }
+                _ => why,
+            }
+        })
     }
 
     /// Takes over the options that were typed before the subcommand.
@@ -125,11 +127,11 @@ impl LocalBroker {
         self.url.is_some()
     }
 
-    pub(crate) fn target(&self) -> Result<BrokerTarget, String> {
+    pub(crate) fn target(&self) -> Result<BrokerTarget, CliError> {
         let credentials =
             HttpCredentials { key_file: self.key_file.clone(), ca_file: self.ca_file.clone() };
         if self.is_remote() && !credentials.has_key() {
-            return Err(format!("without a key in STROBE_KEY, {NOT_OVER_HTTP}"));
+            return Err(CliError::usage(format!("without a key in STROBE_KEY, {NOT_OVER_HTTP}")));
         }
         Ok(BrokerTarget { dir: self.dir.clone(), url: self.url.clone(), credentials })
     }
@@ -148,7 +150,7 @@ pub(crate) fn call(
     method: &str,
     path: &str,
     query: &str,
-) -> Result<String, String> {
+) -> Result<String, CliError> {
     call_with_body(to, method, path, query, "")
 }
 
@@ -159,7 +161,7 @@ pub(crate) fn call_with_body(
     path: &str,
     query: &str,
     body: &str,
-) -> Result<String, String> {
+) -> Result<String, CliError> {
     let request = ApiRequest {
         method: method.to_owned(),
         path: path.to_owned(),
@@ -171,7 +173,7 @@ pub(crate) fn call_with_body(
 }
 
 /// Posts a form in the body, which no proxy writes to its log. Returns the body of the response.
-pub(crate) fn post_form(to: &BrokerTarget, path: &str, form: String) -> Result<String, String> {
+pub(crate) fn post_form(to: &BrokerTarget, path: &str, form: String) -> Result<String, CliError> {
     let request = ApiRequest {
         method: "POST".to_owned(),
         path: path.to_owned(),
@@ -182,15 +184,15 @@ pub(crate) fn post_form(to: &BrokerTarget, path: &str, form: String) -> Result<S
     send(to, request)
 }
 
-fn send(to: &BrokerTarget, request: ApiRequest) -> Result<String, String> {
+fn send(to: &BrokerTarget, request: ApiRequest) -> Result<String, CliError> {
     let answer = match &to.url {
         Some(url) => by_http(url, &to.credentials, request)?,
         None => by_socket(to, request)?,
     };
-    body_or_error(to, &answer)
+    Ok(body_or_error(to, &answer)?)
 }
 
-fn body_or_error(to: &BrokerTarget, answer: &ApiResponse) -> Result<String, String> {
+fn body_or_error(to: &BrokerTarget, answer: &ApiResponse) -> Result<String, RequestError> {
     let body = String::from_utf8_lossy(&answer.body).trim_end().to_owned();
     if matches!(answer.status, 200 | 204) {
         return Ok(body);
@@ -198,23 +200,28 @@ fn body_or_error(to: &BrokerTarget, answer: &ApiResponse) -> Result<String, Stri
 
     // The server's own sentence speaks of headers and pages, not of this command.
     if answer.status == 401 && !to.credentials.has_key() {
-        return Err(NEEDS_KEY.to_owned());
+        return Err(RequestError::NeedsKey);
     }
-    if body.is_empty() {
-        return Err(format!("the server returned status {}", answer.status));
-    }
-
     // Errors in the API's JSON format are reduced to their message. Any other body is shown as it is.
-    let json: Option<Value> = serde_json::from_str(&body).ok();
-    let why = json.as_ref().and_then(|v| v.get("error")).and_then(Value::as_str);
-    Err(why.map_or_else(|| body.clone(), str::to_owned))
+    let status = answer.status;
+    Err(match serde_json::from_str::<ErrorAnswer>(&body) {
+        Ok(ErrorAnswer { error, is_unknown_route: true }) => {
+            RequestError::NoRoute { message: error }
+        }
+        Ok(ErrorAnswer { error, .. }) => RequestError::Refused { status, message: error },
+        Err(_) if body.is_empty() => RequestError::Refused {
+            status,
+            message: format!("the server returned status {status}"),
+        },
+        Err(_) => RequestError::Refused { status, message: body },
+    })
 }
 
 fn by_http(
     url: &str,
     credentials: &HttpCredentials,
     request: ApiRequest,
-) -> Result<ApiResponse, String> {
+) -> Result<ApiResponse, CliError> {
     let client = HttpClient::new(url, credentials)?;
     let watcher = client.clone();
 
@@ -223,22 +230,24 @@ fn by_http(
     waiting::wait_for(url, ask, || watcher.ask(&health_check(), HEALTH_TIMEOUT).is_ok())
 }
 
-fn by_socket(to: &BrokerTarget, request: ApiRequest) -> Result<ApiResponse, String> {
+fn by_socket(to: &BrokerTarget, request: ApiRequest) -> Result<ApiResponse, CliError> {
     let dir = state_dir(to.dir.as_deref())?;
     let (owned_dir, whom) = (dir.clone(), format!("the broker on {}", dir.display()));
     let ask = move || ask_socket(&owned_dir, request, 2 * WAIT_MAX);
     waiting::wait_for(&whom, ask, || control::ask(&dir, health_check(), HEALTH_TIMEOUT).is_ok())
 }
 
-fn ask_socket(dir: &Path, request: ApiRequest, wait: Duration) -> Result<ApiResponse, String> {
-    control::ask(dir, request, wait).map_err(|error| match error.kind() {
+fn ask_socket(dir: &Path, request: ApiRequest, wait: Duration) -> Result<ApiResponse, CliError> {
+    let answer = control::ask(dir, request, wait).map_err(|cause| match cause.kind() {
         // A killed broker leaves its socket file behind, which then refuses connections.
-        io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => format!(
-            "no broker is running on {}; start one with `strobe up`, use sudo for the system service, or pass the correct --dir. One that waits for its seeds or a restore says so in its log",
-            dir.display()
-        ),
-        _ => format!("the broker on {} is not responding: {error}", dir.display()),
-    })
+        io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => {
+            RequestError::NoBroker(dir.to_owned())
+        }
+        _ => {
+            RequestError::Unreachable { server: format!("the broker on {}", dir.display()), cause }
+        }
+    });
+    Ok(answer?)
 }
 
 /// A request that a running broker answers at once, however busy it is.
@@ -247,17 +256,17 @@ fn health_check() -> ApiRequest {
 }
 
 /// `strobe store resume-expiry`.
-pub(crate) fn resume_expiry(to: &LocalBroker) -> Result<String, String> {
+pub(crate) fn resume_expiry(to: &LocalBroker) -> Result<String, CliError> {
     to.call("POST", "/api/strobe/v1/store/resume-expiry", "")
 }
 
 /// `strobe hosts revoke`.
-pub(crate) fn revoke_host(to: &LocalBroker, host: &str) -> Result<String, String> {
+pub(crate) fn revoke_host(to: &LocalBroker, host: &str) -> Result<String, CliError> {
     to.call("POST", "/api/strobe/v1/revoke", &format!("host={}", percent_encode(host)))
 }
 
 /// `strobe host`, `strobe burst`.
-pub(crate) fn ask_host(to: &LocalBroker, what: &str, host: &str) -> Result<String, String> {
+pub(crate) fn ask_host(to: &LocalBroker, what: &str, host: &str) -> Result<String, CliError> {
     to.call("POST", "/api/strobe/v1/ask", &format!("what={what}&host={}", percent_encode(host)))
 }
 
@@ -272,8 +281,6 @@ pub(crate) fn percent_encode(text: &str) -> String {
 const POLL_TIMEOUT: Duration = Duration::from_secs(15);
 const NOT_OVER_HTTP: &str = "this command is not available over HTTP (--url): run it on the broker's machine, with --dir if the \
      state directory is not the default";
-const NEEDS_KEY: &str = "authentication required: put an API key from `strobe key create` in STROBE_KEY or --key-file. On the \
-     broker's machine, you can omit --url and STROBE_URL instead";
 
 #[cfg(test)]
 mod tests {

@@ -3,6 +3,7 @@
 use crate::archive::download::DownloadArgs;
 use crate::ask::{BrokerTarget, call, percent_encode};
 use crate::encryption::KeyFileArgs;
+use crate::error::CliError;
 use std::path::PathBuf;
 use strobe_broker::api::moment;
 use strobe_broker::backup::{self, RestoreMode};
@@ -61,10 +62,10 @@ pub(crate) struct RestoreArgs {
 }
 
 /// Makes or checks a backup. Returns the text to print.
-pub(crate) fn run(args: &BackupArgs) -> Result<String, String> {
+pub(crate) fn run(args: &BackupArgs) -> Result<String, CliError> {
     if let Some(BackupCommand::Check { from, keys }) = &args.act {
         keys.unlock(from)?;
-        let manifest = backup::check(from).map_err(|why| why.to_string())?;
+        let manifest = backup::check(from).map_err(CliError::library)?;
         let count = manifest.files.len();
         return Ok(match backup::describe_gaps(from) {
             Some(gaps) => format!("{count} files, none damaged: {}. {gaps}", describe(&manifest)),
@@ -73,15 +74,18 @@ pub(crate) fn run(args: &BackupArgs) -> Result<String, String> {
     }
 
     // The broker writes the backup, and its working directory is not ours.
-    let to = args.to.as_ref().ok_or("specify a destination directory for the backup")?;
-    let to = std::path::absolute(to).map_err(|why| format!("{}: {why}", to.display()))?;
+    let to = args
+        .to
+        .as_ref()
+        .ok_or_else(|| CliError::usage("specify a destination directory for the backup"))?;
+    let to = std::path::absolute(to).map_err(CliError::input(to.display()))?;
     let broker = BrokerTarget::of_dir(args.dir.clone());
     let to = percent_encode(&to.display().to_string());
     call(&broker, "POST", "/api/strobe/v1/backup", &format!("to={to}"))
 }
 
 /// Restores a backup. Returns the text to print, which says what to do next.
-pub(crate) fn restore(args: &RestoreArgs) -> Result<String, String> {
+pub(crate) fn restore(args: &RestoreArgs) -> Result<String, CliError> {
     let RestoreArgs { from, dir, address, alone, replace, keys, download } = args;
     let mode = match (replace, alone) {
         (true, _) => RestoreMode::Replacement,
@@ -90,12 +94,15 @@ pub(crate) fn restore(args: &RestoreArgs) -> Result<String, String> {
     };
     let is_archive = download.is_archive(from);
     let restored = if is_archive {
-        download.run(from, dir, keys).map_err(|why| why.to_string())?.restore(dir, mode)
+        download
+            .run(from, dir, keys)
+            .map_err(|why| CliError::library(why.to_string()))?
+            .restore(dir, mode)
     } else {
         keys.unlock(from)?;
         backup::restore_as(from, dir, mode)
     };
-    let manifest = restored.map_err(|why| why.to_string())?;
+    let manifest = restored.map_err(CliError::library)?;
 
     let next_step = match &manifest.cluster {
         Some(membership) if *replace => format!(

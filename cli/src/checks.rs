@@ -1,6 +1,7 @@
 //! `strobe checks`: lists and changes the checks of sites, machines and jobs.
 
 use crate::ask::{BrokerTarget, LocalBroker, call, percent_encode};
+use crate::error::CliError;
 use crate::output::table;
 use clap::Subcommand;
 use serde_json::Value;
@@ -86,10 +87,10 @@ struct CheckOptions {
 }
 
 /// Runs the command. Returns the text to print.
-pub(crate) fn run(args: &ChecksArgs) -> Result<String, String> {
+pub(crate) fn run(args: &ChecksArgs) -> Result<String, CliError> {
     match &args.command {
         None => list(args),
-        Some(_) if args.json => Err("--json is only for the list".to_owned()),
+        Some(_) if args.json => Err(CliError::usage("--json is only for the list")),
         Some(ChecksCommand::Remove(check)) => post(&args.to, "remove", check, &[]),
         Some(ChecksCommand::Pause(check)) => post(&args.to, "pause", check, &[]),
         Some(ChecksCommand::Resume(check)) => post(&args.to, "resume", check, &[]),
@@ -119,7 +120,7 @@ fn post(
     verb: &str,
     args: &CheckArgs,
     options: &[(&str, Option<&String>)],
-) -> Result<String, String> {
+) -> Result<String, CliError> {
     let address = [("check", Some(&args.check)), ("host", args.host.as_ref())];
     let fields = address.iter().chain(options);
     let form =
@@ -131,9 +132,9 @@ fn post(
     )
 }
 
-fn list(args: &ChecksArgs) -> Result<String, String> {
+fn list(args: &ChecksArgs) -> Result<String, CliError> {
     let body = call(&args.to, "GET", PATH, "")?;
-    let checks: Vec<Value> = serde_json::from_str(&body).map_err(|why| why.to_string())?;
+    let checks: Vec<Value> = serde_json::from_str(&body)?;
     if args.json {
         return Ok(Value::Array(checks).to_string());
     }

@@ -1,6 +1,7 @@
 //! What the commands for alerting and access share: requests to the broker, and the cells of their tables.
 
 use crate::ask::{BrokerTarget, call, call_with_body, percent_encode, post_form};
+use crate::error::CliError;
 use crate::typed_values::{has_bare_term, parse_filter};
 use serde_json::Value;
 use std::fmt::Display;
@@ -51,31 +52,31 @@ impl BrokerRequest {
         &self,
         args: &ListingArgs,
         format: impl FnOnce(&Value) -> String,
-    ) -> Result<String, String> {
+    ) -> Result<String, CliError> {
         let answer = parse_answer(&self.text(&args.to)?)?;
         Ok(if args.json { answer.to_string() } else { format(&answer) })
     }
 
-    pub(crate) fn post(&self, to: &BrokerTarget) -> Result<Value, String> {
+    pub(crate) fn post(&self, to: &BrokerTarget) -> Result<Value, CliError> {
         parse_answer(&post_form(to, &self.path, self.params.join("&"))?)
     }
 
-    pub(crate) fn post_json(&self, to: &BrokerTarget, body: &Value) -> Result<Value, String> {
+    pub(crate) fn post_json(&self, to: &BrokerTarget, body: &Value) -> Result<Value, CliError> {
         parse_answer(&call_with_body(to, "POST", &self.path, "", &body.to_string())?)
     }
 
-    pub(crate) fn get(&self, to: &BrokerTarget) -> Result<Value, String> {
+    pub(crate) fn get(&self, to: &BrokerTarget) -> Result<Value, CliError> {
         parse_answer(&self.text(to)?)
     }
 
     /// Returns the answer to a GET as it came.
-    pub(crate) fn text(&self, to: &BrokerTarget) -> Result<String, String> {
+    pub(crate) fn text(&self, to: &BrokerTarget) -> Result<String, CliError> {
         call(to, "GET", &self.path, &self.params.join("&"))
     }
 }
 
-pub(crate) fn parse_answer(body: &str) -> Result<Value, String> {
-    serde_json::from_str(body).map_err(|why| format!("the response is not JSON: {why}"))
+pub(crate) fn parse_answer(body: &str) -> Result<Value, CliError> {
+    serde_json::from_str(body).map_err(CliError::MalformedAnswer)
 }
 
 /// It is only a warning, since some fleets do have such a label.

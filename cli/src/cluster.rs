@@ -2,6 +2,7 @@
 
 use crate::ask::{BrokerTarget, call, percent_encode};
 use crate::client::{items, parse_answer};
+use crate::error::CliError;
 use crate::output::{print, table};
 use clap::Subcommand;
 use serde_json::Value;
@@ -143,7 +144,7 @@ impl ShareArgs {
 }
 
 /// Runs the command and prints its result.
-pub(crate) fn run(args: &ClusterArgs) -> Result<ExitCode, String> {
+pub(crate) fn run(args: &ClusterArgs) -> Result<ExitCode, CliError> {
     let to = BrokerTarget::of_dir(args.dir.clone());
     let post = |what: &str, query: &str| {
         call(&to, "POST", &format!("/api/strobe/v1/cluster/{what}"), query)
@@ -208,8 +209,8 @@ pub(crate) fn run(args: &ClusterArgs) -> Result<ExitCode, String> {
     Ok(ExitCode::SUCCESS)
 }
 
-fn create_secret(dir: &Path) -> Result<String, String> {
-    Ok(match strobe_broker::create_cluster_secret(dir).map_err(|why| why.to_string())?.as_slice() {
+fn create_secret(dir: &Path) -> Result<String, CliError> {
+    Ok(match strobe_broker::create_cluster_secret(dir).map_err(CliError::library)?.as_slice() {
         [] => format!("{} has a secret already; nothing was changed.", dir.display()),
         names => format!(
             "Created {} in {}.\nGive brokers the directory (--cluster-secret), and agents only agent-token (--token-file).",
@@ -219,13 +220,13 @@ fn create_secret(dir: &Path) -> Result<String, String> {
     })
 }
 
-fn lifetime_query(lifetime: &str) -> Result<String, String> {
-    let ms = duration_ms(lifetime).map_err(|why| format!("--lifetime: {why}"))?;
+fn lifetime_query(lifetime: &str) -> Result<String, CliError> {
+    let ms = duration_ms(lifetime).map_err(CliError::input("--lifetime"))?;
     Ok(format!("lifetime_ms={ms}"))
 }
 
-fn format_status(body: &str) -> Result<String, String> {
-    let status: Value = serde_json::from_str(body).map_err(|why| why.to_string())?;
+fn format_status(body: &str) -> Result<String, CliError> {
+    let status: Value = serde_json::from_str(body)?;
     let members = status.get("members").and_then(Value::as_array);
     let rows: Vec<Vec<String>> = members.into_iter().flatten().map(member_row).collect();
     let id = status.get("cluster").and_then(Value::as_str).unwrap_or_default();
@@ -277,8 +278,8 @@ fn number(value: &Value, key: &str) -> String {
 }
 
 /// Prints the findings of `strobe cluster doctor`.
-fn doctor(body: &str) -> Result<ExitCode, String> {
-    let found: Vec<Value> = serde_json::from_str(body).map_err(|why| why.to_string())?;
+fn doctor(body: &str) -> Result<ExitCode, CliError> {
+    let found: Vec<Value> = serde_json::from_str(body)?;
     let text = |finding: &Value, key: &str| {
         finding.get(key).and_then(Value::as_str).unwrap_or_default().to_owned()
     };

@@ -1,5 +1,6 @@
 //! Changes one key in the text of the fleet's configuration, and leaves the rest as it is written.
 
+use crate::error::CliError;
 use toml_edit::{DocumentMut, Item, Key, Table, TableLike, Value};
 
 struct KeyPlace {
@@ -10,7 +11,7 @@ struct KeyPlace {
 }
 
 /// Returns `text` with `key` set to `value`, which is TOML, or else a string.
-pub(crate) fn set(text: &str, key: &str, value: &str) -> Result<String, String> {
+pub(crate) fn set(text: &str, key: &str, value: &str) -> Result<String, CliError> {
     let KeyPlace { mut document, parents, last } = parse(text, key)?;
     let mut table: &mut dyn TableLike = document.as_table_mut();
     for parent in &parents {
@@ -19,14 +20,16 @@ pub(crate) fn set(text: &str, key: &str, value: &str) -> Result<String, String> 
         let item = table.entry_format(parent).or_insert(Item::Table(implicit));
         table = item
             .as_table_like_mut()
-            .ok_or_else(|| format!("{key}: `{parent}` has no keys below it"))?;
+            .ok_or_else(|| CliError::usage(format!("{key}: `{parent}` has no keys below it")))?;
     }
 
     // A selector begins with a brace too, and is no TOML.
     let mut new = match value.parse::<Value>() {
         Ok(Value::InlineTable(_) | Value::Datetime(_) | Value::Float(_)) => Value::from(value),
         Ok(parsed) => parsed,
-        Err(why) if value.starts_with('[') => return Err(format!("{key}: {}", why.message())),
+        Err(why) if value.starts_with('[') => {
+            return Err(CliError::usage(format!("{key}: {}", why.message())));
+        }
         Err(_) => Value::from(value),
     };
     match table.get_mut(last.get()) {
@@ -34,14 +37,14 @@ pub(crate) fn set(text: &str, key: &str, value: &str) -> Result<String, String> 
             *new.decor_mut() = old.decor().clone();
             *old = new;
         }
-        Some(_) => return Err(format!("{key} is a section; name a key in it")),
+        Some(_) => return Err(CliError::usage(format!("{key} is a section; name a key in it"))),
         None => _ = table.entry_format(&last).or_insert(Item::Value(new)),
     }
     Ok(document.to_string())
 }
 
 /// Returns `text` without `key`.
-pub(crate) fn unset(text: &str, key: &str) -> Result<String, String> {
+pub(crate) fn unset(text: &str, key: &str) -> Result<String, CliError> {
     let KeyPlace { mut document, parents, last } = parse(text, key)?;
     let root: &mut dyn TableLike = document.as_table_mut();
     let table = parents
@@ -49,20 +52,19 @@ pub(crate) fn unset(text: &str, key: &str) -> Result<String, String> {
         .try_fold(root, |table, parent| table.get_mut(parent.get())?.as_table_like_mut());
     match table.and_then(|table| table.remove(last.get())) {
         Some(_) => Ok(document.to_string()),
-        None => {
-            Err(format!("the fleet configuration does not set {key}; see `strobe config show`"))
-        }
+        None => Err(CliError::usage(format!(
+            "the fleet configuration does not set {key}; see `strobe config show`"
+        ))),
     }
 }
 
-fn parse(text: &str, key: &str) -> Result<KeyPlace, String> {
-    let document =
-        text.parse().map_err(|why| format!("the active version cannot be edited: {why}"))?;
+fn parse(text: &str, key: &str) -> Result<KeyPlace, CliError> {
+    let document = text.parse().map_err(CliError::action("edit the active version"))?;
     let wrong = || {
         format!("{key:?} is not a key such as broker.retention or 'host.\"web-1\".agent.interval'")
     };
-    let mut parents = Key::parse(key).map_err(|_| wrong())?;
-    let last = parents.pop().ok_or_else(wrong)?;
+    let mut parents = Key::parse(key).map_err(|_| wrong()).map_err(CliError::library)?;
+    let last = parents.pop().ok_or_else(wrong).map_err(CliError::library)?;
     Ok(KeyPlace { document, parents, last })
 }
 
@@ -101,7 +103,7 @@ mod tests {
 
     #[test]
     fn a_wrong_key_or_list_is_refused() {
-        assert!(unset(TEXT, "broker.size_max").unwrap_err().contains("does not set"));
+        assert!(unset(TEXT, "broker.size_max").unwrap_err().to_string().contains("does not set"));
         for (key, value) in
             [("broker", "1"), ("broker.retention.x", "1"), ("a b", "1"), ("broker.a", "[1")]
         {

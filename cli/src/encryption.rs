@@ -1,6 +1,7 @@
 //! `strobe encryption`: makes and changes the key file, and gives offline commands their keys.
 
 use crate::ask::LocalBroker;
+use crate::error::CliError;
 use crate::output;
 use serde::Deserialize;
 use std::fs::{File, OpenOptions};
@@ -55,7 +56,7 @@ struct EncryptionReport {
 }
 
 /// Runs a subcommand.
-pub(crate) fn run(command: &EncryptionCommand) -> Result<ExitCode, String> {
+pub(crate) fn run(command: &EncryptionCommand) -> Result<ExitCode, CliError> {
     output::print(&match command {
         EncryptionCommand::Create { file } => create(file)?,
         EncryptionCommand::Status(broker) => return status(broker),
@@ -68,41 +69,45 @@ pub(crate) fn run(command: &EncryptionCommand) -> Result<ExitCode, String> {
 
 impl KeyFileArgs {
     /// Makes `dir` readable for this process, if it is encrypted.
-    pub(crate) fn unlock(&self, dir: &Path) -> Result<(), String> {
+    pub(crate) fn unlock(&self, dir: &Path) -> Result<(), CliError> {
         if !DirectoryKeys::exist_in(dir) {
             return Ok(());
         }
 
         let source =
             self.encryption_key_file.as_deref().map(SecretSource::parse).ok_or_else(|| {
-                format!(
-                    "{} is encrypted; pass its key file with --encryption-key-file",
-                    dir.display()
-                )
+                CliError::usage({
+                    format!(
+                        "{} is encrypted; pass its key file with --encryption-key-file",
+                        dir.display()
+                    )
+                })
             })?;
-        let unlocked = DirectoryKeys::unlock(dir, MasterKeys::read(&source)?, KeyAccess::Use);
+        let unlocked = DirectoryKeys::unlock(
+            dir,
+            MasterKeys::read(&source).map_err(CliError::library)?,
+            KeyAccess::Use,
+        );
         unlocked.map(drop).map_err(at(dir))
     }
 }
 
 impl EncryptionReport {
     /// Has the broker read its key file. A problem with that is an error.
-    fn ask(broker: &LocalBroker, method: &str, path: &str) -> Result<Self, String> {
+    fn ask(broker: &LocalBroker, method: &str, path: &str) -> Result<Self, CliError> {
         let report: Self = serde_json::from_str(&broker.call(method, path, "")?)
-            .map_err(|why| format!("cannot parse the broker's response: {why}"))?;
+            .map_err(CliError::MalformedAnswer)?;
         match &report.problem {
-            Some(why) => {
-                Err(format!("{why}. The broker still has its keys, but a restart would fail"))
-            }
+            Some(why) => Err(CliError::Unsuccessful(format!(
+                "{why}. The broker still has its keys, but a restart would fail"
+            ))),
             None => Ok(report),
         }
     }
 
-    fn key_file(&self) -> Result<&Path, &'static str> {
-        self.key_file.as_deref().ok_or(
-            "the broker's keys come from the environment or from systemd; change them there and restart \
-             the broker",
-        )
+    fn key_file(&self) -> Result<&Path, CliError> {
+        self.key_file.as_deref().ok_or_else(|| CliError::usage("the broker's keys come from the environment or from systemd; change them there and restart \
+             the broker"))
     }
 
     fn newest(&self) -> &str {
@@ -110,15 +115,15 @@ impl EncryptionReport {
     }
 }
 
-fn create(file: &Path) -> Result<String, String> {
+fn create(file: &Path) -> Result<String, CliError> {
     let name = file.display();
     let line = MasterKeys::generate_line().map_err(at(file))?;
 
     // Overwriting a key file would lose all that it opens.
     match write_new(file, &line).and_then(|_| sync_folder(file)) {
-        Err(why) if why.kind() == io::ErrorKind::AlreadyExists => {
-            Err(format!("{name} already exists; use `strobe encryption rotate` to add a key to it"))
-        }
+        Err(why) if why.kind() == io::ErrorKind::AlreadyExists => Err(CliError::usage(format!(
+            "{name} already exists; use `strobe encryption rotate` to add a key to it"
+        ))),
         Err(why) => Err(at(file)(why)),
         Ok(()) => Ok(format!(
             "Wrote a new key to {name}. Start the broker with --encryption-key-file {name}.\n\
@@ -127,7 +132,7 @@ fn create(file: &Path) -> Result<String, String> {
     }
 }
 
-fn status(broker: &LocalBroker) -> Result<ExitCode, String> {
+fn status(broker: &LocalBroker) -> Result<ExitCode, CliError> {
     let report = EncryptionReport::ask(broker, "GET", STATUS)?;
     output::print(&format!("The active key is {}.", report.newest()));
 
@@ -151,9 +156,9 @@ fn status(broker: &LocalBroker) -> Result<ExitCode, String> {
     Ok(ExitCode::FAILURE)
 }
 
-fn rotate(broker: &LocalBroker) -> Result<String, String> {
+fn rotate(broker: &LocalBroker) -> Result<String, CliError> {
     let report = EncryptionReport::ask(broker, "GET", STATUS)?;
-    let file = report.key_file()?;
+    let file = report.key_file().map_err(CliError::library)?;
     let line = MasterKeys::generate_line().map_err(at(file))?;
     let text = format!("{}\n{line}", text_file::read(file).map_err(at(file))?.trim_end());
 
@@ -168,18 +173,18 @@ fn rotate(broker: &LocalBroker) -> Result<String, String> {
     ))
 }
 
-fn retire(broker: &LocalBroker) -> Result<String, String> {
+fn retire(broker: &LocalBroker) -> Result<String, CliError> {
     let report = EncryptionReport::ask(broker, "GET", STATUS)?;
-    let (file, newest) = (report.key_file()?, report.newest());
+    let (file, newest) = (report.key_file().map_err(CliError::library)?, report.newest());
     if report.keys.len() == 1 {
         return Ok(format!("{newest} is the only key; `strobe encryption rotate` adds one."));
     }
     if let Some(why) = &report.older_keys_needed {
-        return Err(format!("the older keys are still needed: {why}"));
+        return Err(CliError::Unsuccessful(format!("the older keys are still needed: {why}")));
     }
 
     crate::archive::sync_if_uploading(&broker.target()?)
-        .map_err(|why| format!("the archive's last snapshot may need the older keys: {why}"))?;
+        .map_err(CliError::input("the archive's last snapshot may need the older keys"))?;
 
     // Only keys that the broker has named go. Comments stay, and so does a key that was added just now.
     let is_older = |line: &&str| {
@@ -201,7 +206,7 @@ fn retire(broker: &LocalBroker) -> Result<String, String> {
     ))
 }
 
-fn read(file: &Path, keys: &KeyFileArgs) -> Result<String, String> {
+fn read(file: &Path, keys: &KeyFileArgs) -> Result<String, CliError> {
     let file = &file.canonicalize().map_err(at(file))?;
     let dir = file.ancestors().find(|dir| DirectoryKeys::exist_in(dir));
     keys.unlock(dir.ok_or_else(|| at(file)("not in an encrypted directory"))?)?;
@@ -252,8 +257,8 @@ fn sync_folder(file: &Path) -> io::Result<()> {
 }
 
 /// Returns a function for `map_err` that names the file.
-fn at<E: std::fmt::Display>(path: &Path) -> impl Fn(E) -> String {
-    move |why| format!("{}: {why}", path.display())
+fn at<E: Into<crate::error::ErrorCause>>(path: &Path) -> impl Fn(E) -> CliError {
+    CliError::input(path.display())
 }
 
 const STATUS: &str = "/api/strobe/v1/encryption";

@@ -3,6 +3,7 @@
 
 use crate::ask::{self, LocalBroker, percent_encode};
 use crate::config_edit;
+use crate::error::CliError;
 use crate::output::{self, table};
 use crate::settings::check_fleet;
 use clap::Subcommand;
@@ -160,7 +161,7 @@ struct HostTarget {
 }
 
 /// `strobe host`.
-pub(crate) fn host(args: &HostArgs) -> Result<String, String> {
+pub(crate) fn host(args: &HostArgs) -> Result<String, CliError> {
     let (what, target) = match &args.what {
         HostCommand::Top(target) => ("top", target),
         HostCommand::Ss(target) => ("ss", target),
@@ -171,7 +172,7 @@ pub(crate) fn host(args: &HostArgs) -> Result<String, String> {
 }
 
 /// `strobe config` of a fleet.
-pub(crate) fn config(command: &FleetConfigCommand) -> Result<ExitCode, String> {
+pub(crate) fn config(command: &FleetConfigCommand) -> Result<ExitCode, CliError> {
     let number =
         |name: &str, of: &Option<u64>| of.map_or(String::new(), |n| format!("{name}={n}&"));
 
@@ -220,7 +221,7 @@ pub(crate) fn config(command: &FleetConfigCommand) -> Result<ExitCode, String> {
 }
 
 /// Returns what going back to a version would do; by default to the one before the active one.
-fn rollback_preview(to: &LocalBroker, number: Option<u64>) -> Result<String, String> {
+fn rollback_preview(to: &LocalBroker, number: Option<u64>) -> Result<String, CliError> {
     let versions = parse_json(&call(to, "history", "")?)?;
     let replaced = versions.as_array().into_iter().flatten().filter(|it| it["stage"] == "replaced");
     let previous = replaced.filter_map(|version| version["number"].as_u64()).max();
@@ -229,7 +230,7 @@ fn rollback_preview(to: &LocalBroker, number: Option<u64>) -> Result<String, Str
 }
 
 /// Sets or removes a key of the active version.
-fn change_key(change: &KeyChangeArgs, value: Option<&str>) -> Result<ExitCode, String> {
+fn change_key(change: &KeyChangeArgs, value: Option<&str>) -> Result<ExitCode, CliError> {
     let KeyChangeArgs { to, key, reason, rollout } = change;
 
     // The new version names this one as its base, so it cannot undo a change that is made meanwhile.
@@ -257,7 +258,7 @@ fn apply(
     reason: &str,
     base: Option<u64>,
     RolloutArgs { canary, now, no_wait }: &RolloutArgs,
-) -> Result<ExitCode, String> {
+) -> Result<ExitCode, CliError> {
     // A dry run comes first, so that the operator sees what is about to change.
     output::print(&to.call_with_body(
         "POST",
@@ -281,7 +282,7 @@ fn apply(
     let number = response
         .get("number")
         .and_then(Value::as_u64)
-        .ok_or("the broker's response has no version number")?;
+        .ok_or(CliError::AnswerLacks("version number"))?;
     let Some(canary) = response.get("canary").and_then(Value::as_str) else {
         // Without a canary there is no trial to wait for.
         output::print(&format!("Version {number} is active."));
@@ -297,7 +298,7 @@ fn apply(
 
 /// Polls the broker until the trial of version `number` has ended, and prints the outcome.
 #[expect(clippy::disallowed_methods, reason = "a command that waits for a person")]
-fn wait_for_trial(to: &LocalBroker, number: u64) -> Result<ExitCode, String> {
+fn wait_for_trial(to: &LocalBroker, number: u64) -> Result<ExitCode, CliError> {
     let mut failures = 0;
     loop {
         std::thread::sleep(POLL_INTERVAL);
@@ -314,8 +315,9 @@ fn wait_for_trial(to: &LocalBroker, number: u64) -> Result<ExitCode, String> {
         let versions = all.as_array().into_iter().flatten();
         let mut matching =
             versions.filter(|v| v.get("number").and_then(Value::as_u64) == Some(number));
-        let version =
-            matching.next().ok_or_else(|| format!("version {number} no longer exists"))?;
+        let version = matching
+            .next()
+            .ok_or_else(|| CliError::usage(format!("version {number} no longer exists")))?;
         let text =
             |key: &str| foreign::line(version.get(key).and_then(Value::as_str).unwrap_or_default());
         match &*text("stage") {
@@ -332,19 +334,18 @@ fn wait_for_trial(to: &LocalBroker, number: u64) -> Result<ExitCode, String> {
     }
 }
 
-fn read_checked(file: &Path) -> Result<String, String> {
-    let fail = |why: &dyn std::fmt::Display| format!("{}: {why}", file.display());
-    let text = text_file::read(file).map_err(|why| fail(&why))?;
-    check_text(&text).map_err(|why| fail(&why))?;
+fn read_checked(file: &Path) -> Result<String, CliError> {
+    let text = text_file::read(file).map_err(CliError::input(file.display()))?;
+    check_text(&text).map_err(CliError::input(file.display()))?;
     Ok(text)
 }
 
 /// Checks with the agent's own code: the broker does not know the names of collectors.
-fn check_text(text: &str) -> Result<(), String> {
-    let document = FleetConfig::read(text).map_err(|why| why.to_string())?;
+fn check_text(text: &str) -> Result<(), CliError> {
+    let document = FleetConfig::read(text).map_err(CliError::library)?;
     check_fleet(&document)?;
     if !document.pipelines().is_empty() {
-        PipelineSet::parse(text).map_err(|why| why.to_string())?;
+        PipelineSet::parse(text).map_err(CliError::library)?;
     }
     Ok(())
 }
@@ -429,7 +430,7 @@ fn format_status(response: &Value) -> String {
     out + &table(&["WHO", "RUNS", "LOCKED", "WHY NOT"], &rows)
 }
 
-fn call(to: &LocalBroker, what: &str, query: &str) -> Result<String, String> {
+fn call(to: &LocalBroker, what: &str, query: &str) -> Result<String, CliError> {
     to.call("GET", &path(what), query)
 }
 
@@ -437,8 +438,8 @@ fn path(what: &str) -> String {
     format!("/api/strobe/v1/config/{what}")
 }
 
-fn parse_json(text: &str) -> Result<Value, String> {
-    serde_json::from_str(text).map_err(|why| format!("the broker's response is not JSON: {why}"))
+fn parse_json(text: &str) -> Result<Value, CliError> {
+    serde_json::from_str(text).map_err(CliError::MalformedAnswer)
 }
 
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
@@ -463,8 +464,11 @@ mod tests {
         let document =
             FleetConfig::read("[label.\"a=b\".agent]\ncollectors.enable = [\"netclas\"]").unwrap();
         let why = check_fleet(&document).unwrap_err();
-        assert!(why.contains("hosts with a=b") && why.contains("netclass"), "{why}");
+        assert!(
+            why.to_string().contains("hosts with a=b") && why.to_string().contains("netclass"),
+            "{why}"
+        );
         let document = FleetConfig::read("[broker]\nretention = \"2d\"").unwrap();
-        assert_eq!(check_fleet(&document), Ok(()));
+        assert_eq!(check_fleet(&document).map_err(|why| why.to_string()), Ok(()));
     }
 }

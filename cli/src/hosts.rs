@@ -1,6 +1,7 @@
 //! `strobe hosts`: lists the known machines, and adds, removes, finds and revokes them.
 
 use crate::ask::{self, BrokerTarget, LocalBroker, call, percent_encode};
+use crate::error::CliError;
 use crate::host_table::{HOSTS_HEAD, host_rows};
 use crate::output::{print, table};
 use crate::rules::set_always_on;
@@ -142,7 +143,7 @@ struct DetailArgs {
 }
 
 /// Runs the command. Returns the text to print.
-pub(crate) fn run(hosts: &HostsArgs) -> Result<String, String> {
+pub(crate) fn run(hosts: &HostsArgs) -> Result<String, CliError> {
     let post = |to: &LocalBroker, what: &str, form: &[(&str, &str)]| {
         let pair = |(name, value): &(&str, &str)| format!("{name}={}", percent_encode(value));
         let form: Vec<String> = form.iter().map(pair).collect();
@@ -186,19 +187,19 @@ pub(crate) fn run(hosts: &HostsArgs) -> Result<String, String> {
         Some(HostsCommand::Scan { ranges, ports, rate, timeout, yes }) => {
             // A scan runs in this process and needs no broker.
             let wait = strobe_wire::settings::duration_ms(timeout);
-            let wait = Duration::from_millis(wait.map_err(|why| format!("--timeout: {why}"))?);
-            let parsed: Result<_, String> =
-                ranges.iter().map(|range| range.parse().map_err(|why| format!("{why}"))).collect();
+            let wait = Duration::from_millis(wait.map_err(CliError::input("--timeout"))?);
+            let parsed: Result<_, CliError> =
+                ranges.iter().map(|range| range.parse().map_err(CliError::library)).collect();
             let plan = ScanPlan::new(parsed?, ports.clone(), *rate, wait);
-            scan_here(&plan.map_err(|why| why.to_string())?, *yes)
+            scan_here(&plan.map_err(CliError::library)?, *yes)
         }
         Some(HostsCommand::Revoke { to, host }) => ask::revoke_host(to, host),
     }
 }
 
-fn list(hosts: &HostsArgs) -> Result<String, String> {
+fn list(hosts: &HostsArgs) -> Result<String, CliError> {
     let body = call(&hosts.to, "GET", "/api/strobe/v1/hosts", "")?;
-    let all: Vec<Value> = serde_json::from_str(&body).map_err(|why| why.to_string())?;
+    let all: Vec<Value> = serde_json::from_str(&body)?;
     let all: Vec<Value> = all.into_iter().filter(|host| matches_filter(host, hosts)).collect();
     if hosts.json {
         return Ok(Value::Array(all).to_string());
@@ -238,7 +239,7 @@ fn matches_filter(host: &Value, hosts: &HostsArgs) -> bool {
     hosts.group.as_deref().is_none_or(|wanted| wanted == group) && hosts.tags.iter().all(has)
 }
 
-fn scan_here(plan: &ScanPlan, yes: bool) -> Result<String, String> {
+fn scan_here(plan: &ScanPlan, yes: bool) -> Result<String, CliError> {
     if !yes {
         return Ok(format!(
             "{plan}. Nothing was sent; add --yes to run the scan. Scan only networks that you own."
@@ -249,7 +250,7 @@ fn scan_here(plan: &ScanPlan, yes: bool) -> Result<String, String> {
     print(&format!("{plan}"));
     let scanned =
         scan(plan, clock, &AtomicBool::new(false), |ip, port| print(&format!("{ip}\t{port}")));
-    let done = scanned.map_err(|why| format!("the scan stopped early: {why}"))?;
+    let done = scanned.map_err(CliError::input("the scan stopped early"))?;
 
     Ok(format!(
         "{} open, {} refused, {} no reply, {} not tried",
@@ -276,9 +277,12 @@ mod tests {
         hosts: HostsArgs,
     }
 
-    fn said(line: &str) -> Result<String, String> {
+    fn said(line: &str) -> Result<String, CliError> {
         let words = ["hosts"].into_iter().chain(line.split(' '));
-        run(&Program::try_parse_from(words).map_err(|why| why.to_string())?.hosts)
+        run(&Program::try_parse_from(words)
+            .map_err(|why| why.to_string())
+            .map_err(CliError::library)?
+            .hosts)
     }
 
     #[test]
@@ -286,8 +290,12 @@ mod tests {
         let told = said("scan 127.0.0.0/30 --port 1,2").unwrap();
         assert!(told.starts_with("127.0.0.0/30 on TCP port 1, 2: 4 connections"), "{told}");
         assert!(told.contains("Nothing was sent"), "{told}");
-        assert!(said("scan 10.0.0.0/8").unwrap_err().contains("more than 65,536 addresses"));
-        assert!(said("scan 10.0.0.0/24 --rate 5000").unwrap_err().contains("1 to 1,000"));
+        assert!(
+            said("scan 10.0.0.0/8").unwrap_err().to_string().contains("more than 65,536 addresses")
+        );
+        assert!(
+            said("scan 10.0.0.0/24 --rate 5000").unwrap_err().to_string().contains("1 to 1,000")
+        );
         let done = said("scan 127.0.0.1 --port 1 --yes").unwrap();
         assert!(done.ends_with("0 no reply, 0 not tried"), "{done}");
     }

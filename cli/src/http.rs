@@ -1,5 +1,7 @@
 //! Requests to a running Strobe over HTTP or HTTPS: `--url`, with a key and an authority to trust.
 
+use crate::error::CliError;
+use crate::request_error::RequestError;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use std::net::IpAddr;
@@ -43,7 +45,7 @@ impl HttpCredentials {
         self.key_file.is_some() || std::env::var(KEY_VARIABLE).is_ok_and(|key| !key.is_empty())
     }
 
-    fn read_key(&self) -> Result<String, String> {
+    fn read_key(&self) -> Result<String, CliError> {
         let (source, text) = match &self.key_file {
             Some(path) => (path.display().to_string(), read_file(path)?),
             None => (KEY_VARIABLE.to_owned(), std::env::var(KEY_VARIABLE).unwrap_or_default()),
@@ -52,33 +54,33 @@ impl HttpCredentials {
         // A wrong file may hold another secret, which is neither sent nor shown.
         let key = text.trim();
         if !key.starts_with("strobe_") || !key.bytes().all(|byte| byte.is_ascii_graphic()) {
-            return Err(format!(
+            return Err(CliError::usage(format!(
                 "{source} contains no API key; expected the output of `strobe key create`"
-            ));
+            )));
         }
         Ok(key.to_owned())
     }
 
-    fn read_authorities(&self) -> Result<Vec<CertificateDer<'static>>, String> {
+    fn read_authorities(&self) -> Result<Vec<CertificateDer<'static>>, CliError> {
         let Some(path) = &self.ca_file else {
             return Ok(rustls_native_certs::load_native_certs().certs);
         };
         let text = read_file(path)?;
         let all = CertificateDer::pem_slice_iter(text.as_bytes()).collect::<Result<Vec<_>, _>>();
         let all = all.ok().filter(|all| !all.is_empty());
-        all.ok_or_else(|| format!("{}: expected PEM certificates", path.display()))
+        all.ok_or_else(|| CliError::input(path.display())("expected PEM certificates"))
     }
 }
 
 impl HttpClient {
-    pub(crate) fn new(url: &str, credentials: &HttpCredentials) -> Result<Self, String> {
+    pub(crate) fn new(url: &str, credentials: &HttpCredentials) -> Result<Self, CliError> {
         let base = BaseUrl::parse(url)?;
         let key = credentials.has_key().then(|| credentials.read_key()).transpose()?;
         let is_secure = base.scheme == "https";
         if key.is_some() && !is_secure && !base.is_loopback() {
-            return Err(format!(
+            return Err(CliError::usage(format!(
                 "--url {url}: the API key would be sent unencrypted; use https://"
-            ));
+            )));
         }
 
         // Plain HTTP does not wait for the system's certificates to be read.
@@ -90,17 +92,20 @@ impl HttpClient {
     }
 
     /// Sends `request` and reads the response, within `wait`.
-    pub(crate) fn ask(&self, request: &ApiRequest, wait: Duration) -> Result<ApiResponse, String> {
+    pub(crate) fn ask(
+        &self,
+        request: &ApiRequest,
+        wait: Duration,
+    ) -> Result<ApiResponse, CliError> {
         let BaseUrl { scheme, host, port, prefix } = &self.base;
         let url = format!("{scheme}://{host}:{port}{prefix}");
 
-        // The TLS library's errors arrive inside those of I/O, where only their text is left to go by.
-        self.exchange(&url, request, wait).map_err(|why| match why.into_io().to_string() {
-            why if why.contains("certificate") => format!(
-                "{url} is not trusted: {why}. To trust the fleet's CA, pass --ca-file with authority.crt \
-                 from the dashboard's state directory"
-            ),
-            why => format!("{url} is not responding: {why}"),
+        self.exchange(&url, request, wait).map_err(|why| {
+            let cause = why.into_io();
+            match strobe_broker::trust::is_untrusted(&cause) {
+                true => RequestError::Untrusted { url, cause }.into(),
+                false => RequestError::Unreachable { server: url, cause }.into(),
+            }
         })
     }
 
@@ -143,11 +148,13 @@ impl HttpClient {
 }
 
 impl BaseUrl {
-    fn parse(url: &str) -> Result<Self, String> {
+    fn parse(url: &str) -> Result<Self, CliError> {
         // Errors quote the URL, which may contain a password.
         let redacted = SecretUrl::new(url);
         let bad = |why: &str| {
-            format!("--url {redacted}: {why}; expected a URL such as http://127.0.0.1:7800")
+            CliError::usage(format!(
+                "--url {redacted}: {why}; expected a URL such as http://127.0.0.1:7800"
+            ))
         };
         let Some((scheme @ ("http" | "https"), rest)) = url.split_once("://") else {
             return Err(bad("the scheme must be http:// or https://"));
@@ -179,8 +186,8 @@ impl BaseUrl {
     }
 }
 
-fn read_file(path: &Path) -> Result<String, String> {
-    text_file::read(path).map_err(|why| format!("{}: {why}", path.display()))
+fn read_file(path: &Path) -> Result<String, CliError> {
+    text_file::read(path).map_err(CliError::input(path.display()))
 }
 
 const KEY_VARIABLE: &str = "STROBE_KEY";
@@ -251,12 +258,12 @@ mod tests {
         for url in ["https://a.invalid", "http://localhost", "http://[::1]:1", "http://127.0.0.1"] {
             assert_eq!(key_for(url).unwrap().unwrap(), "strobe_00");
         }
-        assert!(key_for("http://a.invalid").unwrap_err().contains("unencrypted"));
+        assert!(key_for("http://a.invalid").unwrap_err().to_string().contains("unencrypted"));
         std::fs::remove_file(path).unwrap();
     }
 
     /// Asks a server that sends `answer`, and checks what it was asked.
-    fn ask_server(answer: &'static [u8]) -> Result<ApiResponse, String> {
+    fn ask_server(answer: &'static [u8]) -> Result<ApiResponse, CliError> {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}/x", listener.local_addr().unwrap());
         let server = std::thread::spawn(move || {

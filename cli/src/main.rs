@@ -11,6 +11,7 @@ mod cluster;
 mod config_edit;
 mod dashboards;
 mod encryption;
+mod error;
 mod export;
 mod fleet;
 mod help;
@@ -23,6 +24,7 @@ mod output;
 mod plan;
 mod progress;
 mod query;
+mod request_error;
 mod rules;
 mod score;
 mod series;
@@ -31,6 +33,7 @@ mod sim;
 mod space;
 mod status;
 mod targets;
+mod text_stream;
 mod tokens;
 mod top;
 mod typed_values;
@@ -41,6 +44,7 @@ mod waiting;
 #[path = "../../packaging/static_glibc.rs"]
 mod static_glibc;
 
+use crate::error::CliError;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use hugepage_config::heap::CountingAllocator;
 use std::path::PathBuf;
@@ -79,12 +83,12 @@ struct Cli {
 }
 
 impl Cli {
-    fn start_logging(&self) -> Result<(), String> {
+    fn start_logging(&self) -> Result<(), CliError> {
         let Some(level) = self.log_level.as_deref().filter(|it| !it.is_empty()) else {
             return Ok(());
         };
         strobe_wire::program::log_to_stderr("strobe", log::LevelFilter::Warn);
-        strobe_wire::program::set_log_level(level).map_err(|why| why.to_string())
+        strobe_wire::program::set_log_level(level).map_err(CliError::library)
     }
 }
 
@@ -226,19 +230,9 @@ enum StoreCommand {
         #[command(flatten)]
         to: ask::LocalBroker,
     },
-    /// Prepare the state directory of a stopped broker for an earlier version, which would refuse it otherwise.
-    Downgrade {
-        /// The state directory.
-        dir: PathBuf,
-        /// The earlier version: 0.1.0, or its earlier build 20e18f63.
-        #[arg(long, value_name = "VERSION")]
-        to: strobe_broker::EarlierVersion,
-        #[command(flatten)]
-        keys: encryption::KeyFileArgs,
-    },
 }
 
-fn run_store(command: &StoreCommand) -> Result<ExitCode, String> {
+fn run_store(command: &StoreCommand) -> Result<ExitCode, CliError> {
     output::print(&match command {
         StoreCommand::Check { dir, keys } => return store_check(dir, keys),
         StoreCommand::Space(args) => space::run(args)?,
@@ -246,19 +240,11 @@ fn run_store(command: &StoreCommand) -> Result<ExitCode, String> {
         StoreCommand::ForgetLosses { to } => {
             to.call("POST", "/api/strobe/v1/store/forget-losses", "")?
         }
-        StoreCommand::Downgrade { dir, to, keys } => {
-            keys.unlock(dir)?;
-            strobe_broker::downgrade(dir, *to).map_err(|why| why.to_string())?;
-            format!(
-                "The earlier version can now start on {}. A start of this version undoes that.",
-                dir.display()
-            )
-        }
     });
     Ok(ExitCode::SUCCESS)
 }
 
-fn run(command: Command) -> Result<ExitCode, String> {
+fn run(command: Command) -> Result<ExitCode, CliError> {
     match command {
         Command::Up(args) => up::run(&args)?,
         Command::Token(command) => {
@@ -316,14 +302,20 @@ fn run(command: Command) -> Result<ExitCode, String> {
     Ok(ExitCode::SUCCESS)
 }
 
-fn store_check(dir: &std::path::Path, keys: &encryption::KeyFileArgs) -> Result<ExitCode, String> {
+fn store_check(
+    dir: &std::path::Path,
+    keys: &encryption::KeyFileArgs,
+) -> Result<ExitCode, CliError> {
     let store = dir.join("store");
     if !store.is_dir() {
-        return Err(format!("{} contains no store; specify a state directory", dir.display()));
+        return Err(CliError::usage(format!(
+            "{} contains no store; specify a state directory",
+            dir.display()
+        )));
     }
 
     keys.unlock(dir)?;
-    let report = strobe_store::check(&store).map_err(|why| why.to_string())?;
+    let report = strobe_store::check(&store).map_err(CliError::library)?;
     output::print(&format!(
         "{} segments, {} blocks, {} log records read; {} damaged regions",
         report.segments,
@@ -332,7 +324,7 @@ fn store_check(dir: &std::path::Path, keys: &encryption::KeyFileArgs) -> Result<
         report.damage.len()
     ));
 
-    let logs = strobe_log_store::check(&dir.join("logs")).map_err(|why| why.to_string())?;
+    let logs = strobe_log_store::check(&dir.join("logs")).map_err(CliError::library)?;
     if logs.segments > 0 || logs.wal_records > 0 || !logs.damage.is_empty() {
         output::print(&format!(
             "logs: {} segments, {} blocks, {} entries read; {} damaged regions",
@@ -350,7 +342,7 @@ fn store_check(dir: &std::path::Path, keys: &encryption::KeyFileArgs) -> Result<
         ));
     }
 
-    let repeats = strobe_store::find_repeated_rollups(&store).map_err(|why| why.to_string())?;
+    let repeats = strobe_store::find_repeated_rollups(&store).map_err(CliError::library)?;
     for finding in report.damage.iter().chain(&logs.damage).chain(&repeats) {
         output::complain(finding);
     }

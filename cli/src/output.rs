@@ -8,8 +8,8 @@ pub(crate) fn print(text: &str) {
 }
 
 /// Prints an error to standard error. It may have several lines, as when a parser points at a position.
-pub(crate) fn complain(why: &str) {
-    strobe_wire::program::complain(&format!("strobe: {}", why.trim_end()));
+pub(crate) fn complain(why: &(impl std::fmt::Display + ?Sized)) {
+    strobe_wire::program::complain(format!("strobe: {why}").trim_end());
 }
 
 /// Draws one character per value, from `▁` for the lowest to `█` for the highest. A gap is a space.

@@ -4,6 +4,7 @@
 //! fits on its cores when another has died.
 
 use super::output::table;
+use crate::error::CliError;
 use strobe_wire::limits::SHARDS;
 use strobe_wire::settings::{duration_ms, size_bytes};
 use strobe_wire::shard::capacity;
@@ -265,9 +266,9 @@ impl PlanArgs {
     }
 }
 
-fn parse_seconds(text: &str) -> Result<f64, String> {
-    match duration_ms(text)? {
-        0 => Err("must be greater than 0".to_owned()),
+fn parse_seconds(text: &str) -> Result<f64, CliError> {
+    match duration_ms(text).map_err(CliError::library)? {
+        0 => Err(CliError::usage("must be greater than 0")),
         ms => Ok(ms as f64 / 1000.0),
     }
 }
@@ -355,9 +356,12 @@ mod tests {
         args: PlanArgs,
     }
 
-    fn args(line: &str) -> Result<PlanArgs, String> {
+    fn args(line: &str) -> Result<PlanArgs, CliError> {
         let words = ["plan"].into_iter().chain(line.split(' '));
-        PlanCommand::try_parse_from(words).map(|it| it.args).map_err(|why| why.to_string())
+        PlanCommand::try_parse_from(words)
+            .map(|it| it.args)
+            .map_err(|why| why.to_string())
+            .map_err(CliError::library)
     }
 
     fn repository_file(path: &str) -> String {
@@ -495,7 +499,7 @@ mod tests {
             ("--hosts 5 --logs-per-day much", "--logs-per-day"),
             ("--hosts 5 --logs-retention 7d", "--logs-per-day"),
         ] {
-            assert!(args(line).unwrap_err().contains(flag), "{line}");
+            assert!(args(line).unwrap_err().to_string().contains(flag), "{line}");
         }
     }
 }

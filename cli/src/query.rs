@@ -2,6 +2,7 @@
 
 use crate::ask::{BrokerTarget, call, percent_encode};
 use crate::client::{cell, items};
+use crate::error::CliError;
 use crate::export::{ExportArgs, command_result, samples};
 use crate::output::{complain, print, sparkline, table};
 use serde_json::Value;
@@ -29,12 +30,12 @@ pub(crate) struct QueryArgs {
 }
 
 /// Sends the query, and prints or exports its result.
-pub(crate) fn run(args: &QueryArgs) -> Result<(), String> {
+pub(crate) fn run(args: &QueryArgs) -> Result<(), CliError> {
     let expression = percent_encode(&args.expression);
     let body = match &args.range {
         None => call(&args.to, "GET", "/api/v1/query", &format!("query={expression}"))?,
         Some(range) => {
-            let ms = duration_ms(range).map_err(|why| format!("--range: {why}"))?;
+            let ms = duration_ms(range).map_err(CliError::input("--range"))?;
 
             let step_ms = match args.step.is_some() || args.export.is_requested() {
                 true => samples::step_ms(args.step.as_deref(), ms)?,
@@ -53,19 +54,19 @@ pub(crate) fn run(args: &QueryArgs) -> Result<(), String> {
         print(&body);
         return Ok(());
     }
-    let mut answer: Value = serde_json::from_str(&body).map_err(|why| why.to_string())?;
+    let mut answer: Value = serde_json::from_str(&body)?;
     leave_out_histograms(&mut answer)?;
     if args.export.is_requested() {
         return command_result(samples::write(&args.export, &answer));
     }
-    let data = answer.get("data").ok_or("the broker's response has no data")?;
+    let data = answer.get("data").ok_or(CliError::AnswerLacks("data"))?;
     print(&format_data(data));
     print_warnings(&answer);
     Ok(())
 }
 
 /// Keeps the series that have numbers, and adds a warning if there were histograms. Fails if there is nothing else.
-fn leave_out_histograms(answer: &mut Value) -> Result<(), String> {
+fn leave_out_histograms(answer: &mut Value) -> Result<(), CliError> {
     const ADVICE: &str = "apply histogram_quantile or histogram_count, or use --json";
     let has_histograms =
         |it: &Value| it.get("histogram").or_else(|| it.get("histograms")).is_some();
@@ -76,7 +77,7 @@ fn leave_out_histograms(answer: &mut Value) -> Result<(), String> {
 
     series.retain(|it| it.get("value").is_some() || !items(&it["values"]).is_empty());
     if series.is_empty() {
-        return Err(format!("the result is a native histogram: {ADVICE}"));
+        return Err(CliError::Unsuccessful(format!("the result is a native histogram: {ADVICE}")));
     }
     let mut warnings = items(&answer["warnings"]).to_vec();
     warnings.push(format!("the result's native histograms are left out: {ADVICE}").into());

@@ -6,6 +6,7 @@
 mod table;
 mod timestamp;
 
+use crate::error::CliError;
 use std::fs::File;
 use std::io::{self, BufWriter, Read, Write};
 use std::path::PathBuf;
@@ -29,12 +30,12 @@ pub(crate) struct ScoreArgs {
     dates: Option<DateOrder>,
 }
 
-pub(crate) fn run(args: &ScoreArgs) -> Result<(), String> {
+pub(crate) fn run(args: &ScoreArgs) -> Result<(), CliError> {
     let name = args.file.display().to_string();
     let input: Box<dyn Read> = if name == "-" {
         Box::new(io::stdin().lock())
     } else {
-        Box::new(File::open(&args.file).map_err(|why| format!("cannot read {name}: {why}"))?)
+        Box::new(File::open(&args.file).map_err(CliError::action(format!("read {name}")))?)
     };
 
     let out = BufWriter::new(io::stdout().lock());
@@ -42,8 +43,10 @@ pub(crate) fn run(args: &ScoreArgs) -> Result<(), String> {
         Ok(()) => Ok(()),
         // A reader that went away (`| head`) is no error.
         Err(ScoreFailure::Write(error)) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-        Err(ScoreFailure::Write(error)) => Err(format!("cannot write the scores: {error}")),
-        Err(ScoreFailure::Row(line, why)) => Err(format!("{name}, line {line}: {why}")),
+        Err(ScoreFailure::Write(error)) => Err(CliError::action("write the scores")(error)),
+        Err(ScoreFailure::Row(line, why)) => {
+            Err(CliError::input(format!("{name}, line {line}"))(why))
+        }
     }
 }
 
@@ -123,10 +126,11 @@ fn score(
 
         if !std::mem::replace(&mut has_values, true) {
             let first = text(&row, columns.time);
-            check_first(&first, order).map_err(|why| ScoreFailure::Row(line, why))?;
+            check_first(&first, order).map_err(|why| ScoreFailure::Row(line, why.to_string()))?;
         }
         let parsed = parse_row(&row, columns, delimiter, order);
-        let TimedValue { time_s, value } = parsed.map_err(|why| ScoreFailure::Row(line, why))?;
+        let TimedValue { time_s, value } =
+            parsed.map_err(|why| ScoreFailure::Row(line, why.to_string()))?;
 
         let score = match &mut scoring {
             ChosenScorer::Full(scorer) => scorer.score(time_s, value),
@@ -182,10 +186,10 @@ fn parse_row(
     columns: ColumnChoice,
     delimiter: u8,
     order: Option<DateOrder>,
-) -> Result<TimedValue, String> {
+) -> Result<TimedValue, CliError> {
     let time_s = seconds(&text(row, columns.time), order)?;
     if row.len() <= columns.value {
-        return Err("the value column is missing".to_owned());
+        return Err(CliError::usage("the value column is missing"));
     }
     let value = text(row, columns.value);
     let value = if value.is_empty() { f64::NAN } else { number(&value, delimiter)? };
@@ -196,12 +200,14 @@ fn parse_row(
 mod tests {
     use super::*;
 
-    fn scored(input: &str) -> Result<String, String> {
+    fn scored(input: &str) -> Result<String, CliError> {
         let mut out = Vec::new();
-        score(input.as_bytes(), &mut out, false, None).map_err(|failure| match failure {
-            ScoreFailure::Write(error) => error.to_string(),
-            ScoreFailure::Row(line, why) => format!("line {line}: {why}"),
-        })?;
+        score(input.as_bytes(), &mut out, false, None)
+            .map_err(|failure| match failure {
+                ScoreFailure::Write(error) => error.to_string(),
+                ScoreFailure::Row(line, why) => format!("line {line}: {why}"),
+            })
+            .map_err(CliError::library)?;
         Ok(String::from_utf8(out).unwrap())
     }
 
@@ -224,7 +230,7 @@ mod tests {
     fn what_cannot_be_read_is_named_with_its_line() {
         let check = |input: &str, wanted: &str| {
             let why = scored(input).unwrap_err();
-            assert!(why.contains(wanted), "{why}");
+            assert!(why.to_string().contains(wanted), "{why}");
         };
         check("timestamp,value\n1,2\nx,3\n", "line 3: \"x\" is not a timestamp");
         check("1,2\n2,many\n", "line 2: \"many\" is not a number");

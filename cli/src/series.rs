@@ -1,6 +1,7 @@
 //! `strobe series`: deletes samples.
 
 use crate::ask::{BrokerTarget, call, percent_encode, post_form};
+use crate::error::CliError;
 use crate::output::table;
 use serde::Deserialize;
 use strobe_broker::api::moment_ms;
@@ -49,7 +50,7 @@ struct MatchingSeries {
 }
 
 /// Returns the text to print.
-pub(crate) fn run(command: &SeriesCommand) -> Result<String, String> {
+pub(crate) fn run(command: &SeriesCommand) -> Result<String, CliError> {
     match command {
         SeriesCommand::Delete(args) => delete(args),
         SeriesCommand::Deletions(broker) => list(broker),
@@ -61,23 +62,22 @@ pub(crate) fn run(command: &SeriesCommand) -> Result<String, String> {
 }
 
 /// Milliseconds would be read as seconds in the far future, and everything would be deleted.
-pub(crate) fn parse_time(text: &str) -> Result<i64, &'static str> {
-    moment_ms(text)
-        .filter(|ms| *ms < YEAR_5000_MS)
-        .ok_or("expected RFC 3339, such as 2026-01-31T12:00:00Z, or Unix seconds")
+pub(crate) fn parse_time(text: &str) -> Result<i64, CliError> {
+    moment_ms(text).filter(|ms| *ms < YEAR_5000_MS).ok_or_else(|| {
+        CliError::usage("expected RFC 3339, such as 2026-01-31T12:00:00Z, or Unix seconds")
+    })
 }
 
-fn delete(args: &SeriesDeleteArgs) -> Result<String, String> {
+fn delete(args: &SeriesDeleteArgs) -> Result<String, CliError> {
     let mut form =
         Vec::from_iter(args.selectors.iter().map(|it| format!("match[]={}", percent_encode(it))));
     for (name, time_ms) in [("start", args.start), ("end", args.end)] {
         form.extend(time_ms.map(|ms| format!("{name}={}", ms as f64 / 1000.0)));
     }
-    let found = post_form(&args.broker, "/api/v1/series", form.join("&")).and_then(|text| {
-        serde_json::from_str::<MatchingSeries>(&text).map_err(|why| why.to_string())
-    });
+    let found = post_form(&args.broker, "/api/v1/series", form.join("&"))
+        .and_then(|text| serde_json::from_str::<MatchingSeries>(&text).map_err(CliError::from));
     if found.as_ref().is_ok_and(|it| it.data.is_empty() && it.warnings.is_empty()) {
-        return Err("no series matches, so nothing was deleted".to_owned());
+        return Err(CliError::usage("no series matches, so nothing was deleted"));
     }
 
     // There may be more series than can be listed.
@@ -99,10 +99,9 @@ fn delete(args: &SeriesDeleteArgs) -> Result<String, String> {
     ))
 }
 
-fn list(broker: &BrokerTarget) -> Result<String, String> {
+fn list(broker: &BrokerTarget) -> Result<String, CliError> {
     let text = call(broker, "GET", "/api/strobe/v1/series/deletions", "")?;
-    let deletions: Vec<ListedDeletion> =
-        serde_json::from_str(&text).map_err(|why| why.to_string())?;
+    let deletions: Vec<ListedDeletion> = serde_json::from_str(&text)?;
     let rows = deletions.into_iter().map(|it| {
         let state = match it.waits_for.as_slice() {
             [] => "removed from disk".to_owned(),

@@ -1,5 +1,6 @@
 //! The keys of agent, broker and viz in one table, so that one file and one environment configure them all.
 
+use crate::error::CliError;
 use crate::output::print;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -23,11 +24,10 @@ pub(crate) struct LoadedSettings {
 
 impl LoadedSettings {
     /// Loads the file, the environment and `args`, whose flags are whole key names: `--broker.listen=…`.
-    pub(crate) fn load(file: Option<&Path>, args: &[String]) -> Result<Self, String> {
+    pub(crate) fn load(file: Option<&Path>, args: &[String]) -> Result<Self, CliError> {
         let text = file
             .map(|path| {
-                text_file::read(path)
-                    .map_err(|why| format!("cannot read {}: {why}", path.display()))
+                text_file::read(path).map_err(CliError::action(format!("read {}", path.display())))
             })
             .transpose()?;
         let path = file.map(|path| path.display().to_string());
@@ -36,30 +36,29 @@ impl LoadedSettings {
 
         let settings =
             Settings::from_sources(&keys(), file, &|name| std::env::var(name).ok(), args)
-                .map_err(|why| why.to_string())?;
+                .map_err(CliError::library)?;
         Ok(Self { settings })
     }
 
-    pub(crate) fn archive(&self) -> Result<strobe_bucket::ArchiveTarget, String> {
-        strobe_broker::open_archive(&self.settings)
+    pub(crate) fn archive(&self) -> Result<strobe_bucket::ArchiveTarget, CliError> {
+        strobe_broker::open_archive(&self.settings).map_err(CliError::library)
     }
 
     /// Parses the broker's configuration.
-    pub(crate) fn broker(&self) -> Result<broker::BrokerConfig, String> {
+    pub(crate) fn broker(&self) -> Result<broker::BrokerConfig, CliError> {
         let root = nix::unistd::geteuid().is_root();
-        broker::BrokerConfig::of(&self.settings, home().as_deref(), root)
-            .map_err(|why| why.to_string())
+        broker::BrokerConfig::of(&self.settings, home().as_deref(), root).map_err(CliError::library)
     }
 
     /// Parses the agent's configuration.
-    pub(crate) fn agent(&self) -> Result<agent::AgentConfig, String> {
+    pub(crate) fn agent(&self) -> Result<agent::AgentConfig, CliError> {
         let env = |name: &str| std::env::var(name).ok();
 
         // The dashboard shows which processes and cgroups are busy, so here their collectors are on by
         // default.
         let settings =
             self.settings.clone().with_default("agent.collectors.enable", "process,cgroup");
-        agent::AgentConfig::new(&settings, &env).map_err(|why| why.to_string())
+        agent::AgentConfig::new(&settings, &env).map_err(CliError::library)
     }
 
     /// The keys that are set but have no effect in `strobe up`, each with where it was set.
@@ -73,17 +72,17 @@ impl LoadedSettings {
     }
 
     /// Parses the dashboard's configuration, with `dir` as its state directory.
-    pub(crate) fn viz(&self, dir: PathBuf) -> Result<viz::VizConfig, String> {
-        viz::VizConfig::from_settings(&self.settings, dir).map_err(|why| why.to_string())
+    pub(crate) fn viz(&self, dir: PathBuf) -> Result<viz::VizConfig, CliError> {
+        viz::VizConfig::from_settings(&self.settings, dir).map_err(CliError::library)
     }
 
     /// Parses how the dashboard is guarded.
-    pub(crate) fn access(&self) -> Result<strobe_viz::AccessConfig, String> {
-        strobe_viz::AccessConfig::from_settings(&self.settings).map_err(|why| why.to_string())
+    pub(crate) fn access(&self) -> Result<strobe_viz::AccessConfig, CliError> {
+        strobe_viz::AccessConfig::from_settings(&self.settings).map_err(CliError::library)
     }
 
     /// Checks every value of every part.
-    pub(crate) fn check(&self) -> Result<(), String> {
+    pub(crate) fn check(&self) -> Result<(), CliError> {
         let dir = self.broker()?.dir;
         self.agent()?;
         self.viz(dir)?;
@@ -91,28 +90,31 @@ impl LoadedSettings {
     }
 
     /// Loads the certificates, keys, rules and dashboards that the settings name. Returns warnings.
-    fn check_named_files(&self) -> Result<Vec<String>, String> {
+    fn check_named_files(&self) -> Result<Vec<String>, CliError> {
         let broker = self.broker()?;
-        strobe_viz::check_tls_files(&self.viz(broker.dir.clone())?, &self.access()?)?;
-        Ok([self.agent()?.check_named_files()?, strobe_broker::check_named_files(&broker)?]
-            .concat())
+        strobe_viz::check_tls_files(&self.viz(broker.dir.clone())?, &self.access()?)
+            .map_err(CliError::library)?;
+        Ok([
+            self.agent()?.check_named_files().map_err(CliError::library)?,
+            strobe_broker::check_named_files(&broker).map_err(CliError::library)?,
+        ]
+        .concat())
     }
 
     /// Checks the files with log pipelines, which may include the configuration file itself.
-    pub(crate) fn check_pipelines(&self) -> Result<(), String> {
+    pub(crate) fn check_pipelines(&self) -> Result<(), CliError> {
         let keys = ["agent.logs.pipelines", "broker.logs.pipelines"];
         let paths: BTreeSet<_> =
             keys.iter().flat_map(|key| list_items(self.settings.text(key))).collect();
         for path in paths {
-            parse_pipeline_file(&WatchedText::open(Path::new(&path)))
-                .map_err(|why| why.to_string())?;
+            parse_pipeline_file(&WatchedText::open(Path::new(&path))).map_err(CliError::library)?;
         }
         Ok(())
     }
 
     /// Refuses URLs that can be read in two ways. The programs themselves accept one as long as it names a
     /// host.
-    pub(crate) fn check_urls(&self) -> Result<(), String> {
+    pub(crate) fn check_urls(&self) -> Result<(), CliError> {
         let (broker, agent) = (self.broker()?, self.agent()?);
 
         // The error quotes the URL, so any password in it has to be hidden.
@@ -125,14 +127,14 @@ impl LoadedSettings {
         let store = ("broker.store".to_owned(), hidden(&broker.redis.url));
 
         for (key, url) in [store].into_iter().chain(webhook).chain(scrapes) {
-            url.check().map_err(|why| format!("`{key}` is {url:?}: {why}"))?;
+            url.check().map_err(CliError::input(format!("`{key}` is {url:?}")))?;
         }
         Ok(())
     }
 }
 
 /// `strobe config check`: checks `file`, or else the settings and the files that they name.
-pub(crate) fn check_files(file: Option<PathBuf>, config: Option<PathBuf>) -> Result<(), String> {
+pub(crate) fn check_files(file: Option<PathBuf>, config: Option<PathBuf>) -> Result<(), CliError> {
     let mut own_warnings = Vec::new();
     let [prometheus, aggregator] = match file {
         Some(path) if strobe_broker::is_aggregator_config(&path) => [None, Some(path)],
@@ -152,8 +154,16 @@ pub(crate) fn check_files(file: Option<PathBuf>, config: Option<PathBuf>) -> Res
         }
     };
     let warnings = [
-        prometheus.as_deref().map(strobe_broker::check_prometheus_config).transpose()?,
-        aggregator.as_deref().map(strobe_broker::check_aggregator_config).transpose()?,
+        prometheus
+            .as_deref()
+            .map(strobe_broker::check_prometheus_config)
+            .transpose()
+            .map_err(CliError::library)?,
+        aggregator
+            .as_deref()
+            .map(strobe_broker::check_aggregator_config)
+            .transpose()
+            .map_err(CliError::library)?,
     ];
 
     // The rule files that prometheus.yml names are read for both.
@@ -165,9 +175,9 @@ pub(crate) fn check_files(file: Option<PathBuf>, config: Option<PathBuf>) -> Res
 }
 
 /// Checks a fleet configuration for what only the agent knows, such as the names of collectors.
-pub(crate) fn check_fleet(document: &FleetConfig) -> Result<(), String> {
+pub(crate) fn check_fleet(document: &FleetConfig) -> Result<(), CliError> {
     let settings =
-        Settings::from_sources(agent::KEYS, None, &|_| None, &[]).map_err(|w| w.to_string())?;
+        Settings::from_sources(agent::KEYS, None, &|_| None, &[]).map_err(CliError::library)?;
     let home = |_: &str| Some("/".to_owned());
 
     for section in document.sections.iter().filter(|section| section.scope != SectionScope::Brokers)
@@ -179,14 +189,13 @@ pub(crate) fn check_fleet(document: &FleetConfig) -> Result<(), String> {
         };
         let values = alone.of_host(&Hello::default());
         let settings = settings.overlay_fleet(0, &values, &[]).settings;
-        agent::AgentConfig::new(&settings, &home)
-            .map_err(|why| format!("{}: {why}", section.scope))?;
+        agent::AgentConfig::new(&settings, &home).map_err(CliError::input(&section.scope))?;
     }
     Ok(())
 }
 
 /// Describes a key: its purpose, flag, variable and value. Describes all keys if none is named.
-pub(crate) fn explain(name: Option<&str>, file: Option<&Path>) -> Result<String, String> {
+pub(crate) fn explain(name: Option<&str>, file: Option<&Path>) -> Result<String, CliError> {
     let settings = LoadedSettings::load(file, &[])?.settings;
     let about = |key: &SettingKey| describe_key(key, &settings);
 
@@ -197,7 +206,10 @@ pub(crate) fn explain(name: Option<&str>, file: Option<&Path>) -> Result<String,
 
     let running =
         if name.starts_with("agent.") { "strobe-agent doctor" } else { "strobe config running" };
-    let key = keys.iter().find(|key| key.name == name).ok_or_else(|| unknown_key(name, &keys))?;
+    let key = keys
+        .iter()
+        .find(|key| key.name == name)
+        .ok_or_else(|| CliError::usage(unknown_key(name, &keys)))?;
     if !fleet_config::AGENT.iter().chain(fleet_config::BROKER).any(|known| known.name == name) {
         return Ok(about(key));
     }
@@ -240,11 +252,12 @@ fn unknown_key(name: &str, keys: &[SettingKey]) -> String {
 }
 
 /// The named state directory, or else the default one. No configuration file is read.
-pub(crate) fn state_dir(named: Option<&Path>) -> Result<PathBuf, String> {
+pub(crate) fn state_dir(named: Option<&Path>) -> Result<PathBuf, CliError> {
     if let Some(dir) = named {
         return Ok(dir.to_owned());
     }
     broker::state_dir("auto", home().as_deref(), nix::unistd::geteuid().is_root())
+        .map_err(CliError::library)
 }
 
 fn home() -> Option<PathBuf> {
@@ -286,9 +299,9 @@ mod tests {
         let text = explain(Some("broker.retention"), None).unwrap();
         assert!(text.contains("STROBE_RETENTION") && text.contains("\"7d\""), "{text}");
         let why = explain(Some("agent.retention"), None).unwrap_err();
-        assert!(why.contains("broker.retention"), "{why}");
+        assert!(why.to_string().contains("broker.retention"), "{why}");
         let why = explain(Some("viz.lisen"), None).unwrap_err();
-        assert!(why.contains("viz.listen"), "{why}");
+        assert!(why.to_string().contains("viz.listen"), "{why}");
     }
 
     #[test]
@@ -304,10 +317,16 @@ mod tests {
             ("broker.scale_webhook", "https"),
             ("agent.scrape.a", "http"),
         ] {
-            assert_eq!(check(key, &format!("{scheme}://u:hunter2@h:1/")), Ok(()));
+            assert_eq!(
+                check(key, &format!("{scheme}://u:hunter2@h:1/")).map_err(|why| why.to_string()),
+                Ok(())
+            );
             for url in ["u:hunter@2@h:1/", "u:12/hunter@h:1/"] {
                 let why = check(key, &format!("{scheme}://{url}")).unwrap_err();
-                assert!(why.contains(key) && why.contains("'@' as %40"), "{why}");
+                assert!(
+                    why.to_string().contains(key) && why.to_string().contains("'@' as %40"),
+                    "{why}"
+                );
             }
         }
     }

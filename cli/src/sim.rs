@@ -5,6 +5,7 @@
 //! it.
 
 use super::output::print;
+use crate::error::CliError;
 use nix::sys::signal::{SigSet, Signal};
 use std::collections::BTreeMap;
 use std::process::{Command, ExitCode, Stdio};
@@ -69,7 +70,7 @@ struct FailedRun {
     why: String,
 }
 
-pub(crate) fn run(args: &SimArgs) -> Result<ExitCode, String> {
+pub(crate) fn run(args: &SimArgs) -> Result<ExitCode, CliError> {
     if args.here {
         run_here(args);
         return Ok(ExitCode::SUCCESS);
@@ -78,7 +79,7 @@ pub(crate) fn run(args: &SimArgs) -> Result<ExitCode, String> {
     // These flags describe one particular run, which is shown as it is and not shrunk.
     if args.trace || args.only.is_some() || args.until_ms.is_some() {
         let outcome = run_child(&plan(args), args, true)?;
-        return Ok(outcome.map_or_else(|why| failed(&why), |_| ExitCode::SUCCESS));
+        return Ok(outcome.map_or_else(|why| failed(&why.to_string()), |_| ExitCode::SUCCESS));
     }
 
     static INTERRUPTED: AtomicBool = AtomicBool::new(false);
@@ -96,7 +97,9 @@ pub(crate) fn run(args: &SimArgs) -> Result<ExitCode, String> {
     let results: Vec<_> = std::thread::scope(|scope| {
         // Collected first, so that all threads run before the first is joined.
         let jobs: Vec<_> = (0..args.jobs).map(|_| scope.spawn(|| sweep.run_seeds())).collect();
-        jobs.into_iter().map(|job| job.join().map_err(|_| "a thread exited".to_owned())).collect()
+        jobs.into_iter()
+            .map(|job| job.join().map_err(|_| CliError::Unsuccessful("a thread exited".to_owned())))
+            .collect()
     });
 
     let totals = sweep.totals.into_inner().unwrap_or_else(PoisonError::into_inner);
@@ -111,7 +114,7 @@ pub(crate) fn run(args: &SimArgs) -> Result<ExitCode, String> {
 
 impl SeedSweep<'_> {
     /// Runs seed after seed until none is left, a run fails on any thread, or a signal arrives.
-    fn run_seeds(&self) -> Result<Option<FailedRun>, String> {
+    fn run_seeds(&self) -> Result<Option<FailedRun>, CliError> {
         let args = self.args;
         let end = if args.forever { u64::MAX } else { args.seed.saturating_add(args.seeds) };
         let is_interrupted = || self.is_interrupted.load(Ordering::Relaxed);
@@ -130,7 +133,7 @@ impl SeedSweep<'_> {
                 Err(_) if is_interrupted() => return Ok(None),
                 Err(why) => {
                     self.has_failed.store(true, Ordering::Relaxed);
-                    return Ok(Some(FailedRun { plan, why }));
+                    return Ok(Some(FailedRun { plan, why: why.to_string() }));
                 }
             }
 
@@ -145,7 +148,7 @@ impl SeedSweep<'_> {
 }
 
 /// Shrinks a failed plan, shows its trace, and prints the command that repeats it.
-fn shrink_and_report(plan: &RunPlan, why: &str, args: &SimArgs) -> Result<ExitCode, String> {
+fn shrink_and_report(plan: &RunPlan, why: &str, args: &SimArgs) -> Result<ExitCode, CliError> {
     print(&format!("seed {} failed: {why}", plan.seed));
     print(&format!("minimising its {} faults ...", plan.troubles.len()));
 
@@ -155,7 +158,7 @@ fn shrink_and_report(plan: &RunPlan, why: &str, args: &SimArgs) -> Result<ExitCo
     let small = shrink(
         plan,
         SHRINK_RUNS_MAX,
-        &mut |plan| matches!(run_child(plan, args, false), Ok(Err(why)) if failure_signature(&why) == kind),
+        &mut |plan| matches!(run_child(plan, args, false), Ok(Err(why)) if failure_signature(&why.to_string()) == kind),
     );
 
     print(&format!("with {} of them:", small.troubles.len()));
@@ -170,7 +173,11 @@ fn shrink_and_report(plan: &RunPlan, why: &str, args: &SimArgs) -> Result<ExitCo
     print(&format!(
         "to reproduce: strobe sim --seed {seed}{hours} --only {only} --until-ms {until_ms}"
     ));
-    Ok(failed(&outcome.err().unwrap_or_else(|| "the failure did not recur".to_owned())))
+    Ok(failed(
+        &outcome
+            .err()
+            .map_or_else(|| "the failure did not recur".to_owned(), |why| why.to_string()),
+    ))
 }
 
 fn failed(why: &str) -> ExitCode {
@@ -201,9 +208,9 @@ fn run_child(
     plan: &RunPlan,
     args: &SimArgs,
     is_traced: bool,
-) -> Result<Result<String, String>, String> {
-    let program = std::env::current_exe()
-        .map_err(|why| format!("cannot find the path of this executable: {why}"))?;
+) -> Result<Result<String, CliError>, CliError> {
+    let program =
+        std::env::current_exe().map_err(CliError::action("find the path of this executable"))?;
     let mut command = Command::new(program);
     command.args(["sim", "--here", "--seed", &plan.seed.to_string()]);
     command.args(["--until-ms", &plan.suffering_ms.to_string()]);
@@ -227,12 +234,12 @@ fn run_child(
         command.stdout(Stdio::piped());
     }
 
-    let child = command.spawn().map_err(|why| format!("cannot start a run: {why}"))?;
-    let done = child.wait_with_output().map_err(|why| format!("cannot wait for a run: {why}"))?;
+    let child = command.spawn().map_err(CliError::action("start a run"))?;
+    let done = child.wait_with_output().map_err(CliError::action("wait for a run"))?;
     if done.status.success() {
         return Ok(Ok(String::from_utf8_lossy(&done.stdout).into_owned()));
     }
-    Ok(Err(panic_message(&String::from_utf8_lossy(&done.stderr))))
+    Ok(Err(CliError::Unsuccessful(panic_message(&String::from_utf8_lossy(&done.stderr)))))
 }
 
 /// Extracts the location and message of a panic.
@@ -291,11 +298,11 @@ impl RunTotals {
 
 /// Makes SIGINT and SIGTERM set `ended`, so that no further seed is begun and the totals are still printed.
 /// Call it before any thread is started. Child processes do not inherit it.
-fn catch_signals(ended: &'static AtomicBool) -> Result<(), String> {
+fn catch_signals(ended: &'static AtomicBool) -> Result<(), CliError> {
     let mut signals = SigSet::empty();
     signals.add(Signal::SIGINT);
     signals.add(Signal::SIGTERM);
-    signals.thread_block().map_err(|why| format!("cannot block signals: {why}"))?;
+    signals.thread_block().map_err(CliError::action("block signals"))?;
     std::thread::spawn(move || {
         // Relaxed: the flag carries no other data.
         ended.store(signals.wait().is_ok(), Ordering::Relaxed);

@@ -1,6 +1,7 @@
 //! `strobe store space`: which metrics and which services' logs take the disk.
 
 use crate::ask::{BrokerTarget, call};
+use crate::error::CliError;
 use crate::output::{complain, table};
 use serde::Deserialize;
 use strobe_wire::foreign;
@@ -37,14 +38,13 @@ struct NamedSpace {
 }
 
 /// Returns the text to print.
-pub(crate) fn run(args: &SpaceArgs) -> Result<String, String> {
+pub(crate) fn run(args: &SpaceArgs) -> Result<String, CliError> {
     let text =
         call(&args.to, "GET", "/api/strobe/v1/store/space", &format!("limit={}", args.limit))?;
     if args.json {
         return Ok(text);
     }
-    let space: StoredSpace = serde_json::from_str(&text)
-        .map_err(|why| format!("the broker's response cannot be read: {why}"))?;
+    let space: StoredSpace = serde_json::from_str(&text).map_err(CliError::MalformedAnswer)?;
     space.warnings.iter().for_each(|it| complain(&format!("warning: {}", foreign::line(it))));
     Ok(format!(
         "{}\n\n{}\n\nThese are estimates, without the newest data, which is not sealed yet.",

@@ -2,19 +2,19 @@
 
 use crate::ask::{BrokerTarget, call, percent_encode};
 use crate::client::{cell, items};
+use crate::error::CliError;
 use crate::output::print;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 use strobe_broker::api::moment;
-use strobe_store::GAP_NOTICE;
 
 struct StatusSurvey<'a> {
     to: &'a BrokerTarget,
     problems: BTreeSet<String>,
 }
 
-pub(crate) fn run(to: &BrokerTarget) -> Result<ExitCode, String> {
+pub(crate) fn run(to: &BrokerTarget) -> Result<ExitCode, CliError> {
     let mut survey = StatusSurvey { to, problems: BTreeSet::new() };
     let cluster = survey.get("/api/strobe/v1/cluster", "")?;
     let members = || items(&cluster["members"]).iter();
@@ -44,7 +44,7 @@ pub(crate) fn run(to: &BrokerTarget) -> Result<ExitCode, String> {
     // One part that fails must not hide the others.
     for (title, part) in [("Logs", survey.logs()), ("Alerts", survey.alerts())] {
         print(&format!("{title:8} {}", part.as_deref().unwrap_or("unknown")));
-        survey.problems.extend(part.err());
+        survey.problems.extend(part.err().map(|why| why.to_string()));
     }
     for finding in items(&cluster["findings"]) {
         // The list of targets has these too.
@@ -122,7 +122,7 @@ fn rough_age(age_ms: i64) -> String {
 }
 
 impl StatusSurvey<'_> {
-    fn logs(&mut self) -> Result<String, String> {
+    fn logs(&mut self) -> Result<String, CliError> {
         for [query, what] in LOG_PROBLEMS {
             let count = self.number("/api/v1/query", query)?;
             if count != "0" {
@@ -165,25 +165,26 @@ impl StatusSurvey<'_> {
         }
     }
 
-    fn alerts(&mut self) -> Result<String, String> {
+    fn alerts(&mut self) -> Result<String, CliError> {
         let alerts = self.get("/api/strobe/v1/alerts", "")?;
         let advice =
             if alerts["has_routing"] == false { "; no notifications are set up" } else { "" };
         Ok(format!("{} firing{advice}", alerts["counts"]["firing"]))
     }
 
-    fn number(&mut self, path: &str, query: &str) -> Result<String, String> {
+    fn number(&mut self, path: &str, query: &str) -> Result<String, CliError> {
         let answer = self.get(path, &format!("query={}", percent_encode(query)))?;
         Ok(answer["data"]["result"][0]["value"][1].as_str().unwrap_or("0").to_owned())
     }
 
-    fn get(&mut self, path: &str, query: &str) -> Result<Value, String> {
+    fn get(&mut self, path: &str, query: &str) -> Result<Value, CliError> {
         let answer: Value = serde_json::from_str(&call(self.to, "GET", path, query)?)
-            .map_err(|why| format!("{path} did not answer with JSON: {why}"))?;
+            .map_err(CliError::MalformedAnswer)?;
 
         // These are findings too, which know whether somebody has to act.
-        let is_finding =
-            |text: &String| text.contains(GAP_NOTICE) || text.contains("size_max has cut");
+        let is_finding = |text: &String| {
+            text.contains("was restored from an earlier state") || text.contains("size_max has cut")
+        };
         self.problems
             .extend(items(&answer["warnings"]).iter().map(cell).filter(|it| !is_finding(it)));
         Ok(answer)

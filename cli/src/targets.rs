@@ -2,6 +2,7 @@
 
 use crate::ask::{BrokerTarget, call, percent_encode};
 use crate::client::{cell, items};
+use crate::error::CliError;
 use crate::output::{print, table};
 use serde_json::Value;
 use strobe_wire::foreign::line;
@@ -29,7 +30,7 @@ pub(crate) struct TargetsArgs {
     to: BrokerTarget,
 }
 
-pub(crate) fn run(args: &TargetsArgs) -> Result<(), String> {
+pub(crate) fn run(args: &TargetsArgs) -> Result<(), CliError> {
     let filters = [("search", &args.search), ("pool", &args.job), ("state", &args.state)];
     let filters: String = filters
         .into_iter()
@@ -41,8 +42,7 @@ pub(crate) fn run(args: &TargetsArgs) -> Result<(), String> {
         "/api/strobe/v1/targets",
         &format!("steps={}&limit={}{filters}", args.steps, args.limit),
     )?;
-    let list: Value =
-        serde_json::from_str(&text).map_err(|why| format!("the response is not JSON: {why}"))?;
+    let list: Value = serde_json::from_str(&text).map_err(CliError::MalformedAnswer)?;
     if args.json {
         print(&text);
         return Ok(());

@@ -1,6 +1,7 @@
 //! `strobe token`.
 
 use crate::ask::{LocalBroker, percent_encode};
+use crate::error::CliError;
 use crate::output::table;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -57,7 +58,7 @@ struct ListedToken {
 }
 
 /// Returns the text to print.
-pub(crate) fn run(command: &TokenCommand) -> Result<String, String> {
+pub(crate) fn run(command: &TokenCommand) -> Result<String, CliError> {
     match command {
         TokenCommand::Create(args) => create(args),
         TokenCommand::List(broker) => list(broker),
@@ -69,13 +70,13 @@ pub(crate) fn run(command: &TokenCommand) -> Result<String, String> {
     }
 }
 
-fn create(args: &TokenArgs) -> Result<String, String> {
+fn create(args: &TokenArgs) -> Result<String, CliError> {
     let lifetime = args.lifetime.as_deref().or_else(|| (!args.reusable).then_some("1h"));
     let mut form =
         Vec::from_iter(args.labels.iter().map(|it| format!("label={}", percent_encode(it.trim()))));
     form.extend(args.hosts.map(|count| format!("hosts={count}")));
     for (name, text) in [("lifetime", lifetime), ("ephemeral", args.ephemeral.as_deref())] {
-        let ms = text.map(duration_ms).transpose().map_err(|why| format!("--{name}: {why}"))?;
+        let ms = text.map(duration_ms).transpose().map_err(CliError::input(format!("--{name}")))?;
         form.extend(ms.map(|ms| format!("{name}_ms={ms}")));
     }
     let path = if args.reusable {
@@ -86,9 +87,9 @@ fn create(args: &TokenArgs) -> Result<String, String> {
     args.to.call("POST", path, &form.join("&"))
 }
 
-fn list(broker: &LocalBroker) -> Result<String, String> {
+fn list(broker: &LocalBroker) -> Result<String, CliError> {
     let text = broker.call("GET", "/api/strobe/v1/tokens/reusable", "")?;
-    let tokens: Vec<ListedToken> = serde_json::from_str(&text).map_err(|why| why.to_string())?;
+    let tokens: Vec<ListedToken> = serde_json::from_str(&text)?;
     let rows = tokens.into_iter().map(|token| {
         vec![
             token.id,

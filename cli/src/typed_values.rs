@@ -2,14 +2,17 @@
 //!
 //! `tests/fixtures/typed-values.json` has the cases on which the two must agree.
 
+use crate::error::CliError;
 use regex::Regex;
 use std::sync::LazyLock;
 use strobe_rules::matcher::{LabelMatcher, MatchOperator};
 
 /// Reads a number, which may have a percent sign.
-pub(crate) fn parse_threshold(text: &str) -> Result<f64, &'static str> {
+pub(crate) fn parse_threshold(text: &str) -> Result<f64, CliError> {
     let number = text.trim_end_matches(['%', ' ']).trim().parse().ok();
-    number.filter(|number: &f64| number.is_finite()).ok_or("expected a number, such as 80")
+    number
+        .filter(|number: &f64| number.is_finite())
+        .ok_or_else(|| CliError::usage("expected a number, such as 80"))
 }
 
 /// Returns the names in comma-separated lists. One with a comma needs quotes.
@@ -19,13 +22,13 @@ pub(crate) fn listed_names(lists: &[String]) -> Vec<String> {
 }
 
 /// Checks a list for [`listed_names`]. An empty one, as from a variable that is not set, would mean all hosts.
-pub(crate) fn parse_name_list(text: &str) -> Result<String, &'static str> {
-    terms(text).next().map(|_| text.to_owned()).ok_or("expected a name")
+pub(crate) fn parse_name_list(text: &str) -> Result<String, CliError> {
+    terms(text).next().map(|_| text.to_owned()).ok_or_else(|| CliError::usage("expected a name"))
 }
 
 /// Reads labels such as `team=shop, env='prod'`, and returns them without single quotes.
 #[expect(clippy::unnecessary_wraps, reason = "clap's parsers return a result")]
-pub(crate) fn parse_labels(text: &str) -> Result<String, &'static str> {
+pub(crate) fn parse_labels(text: &str) -> Result<String, CliError> {
     warn_of_mistyped(text);
     let label = |term: &str| {
         let quoted = term.strip_suffix('\'').and_then(|rest| rest.split_once("='"));
@@ -46,7 +49,7 @@ pub(crate) fn has_bare_term(text: &str) -> bool {
 }
 
 /// Reads a label filter such as `web-1, site!=lab, rack=~r4.*`. A bare word is a host.
-pub(crate) fn parse_filter(text: &str) -> Result<Vec<LabelMatcher>, String> {
+pub(crate) fn parse_filter(text: &str) -> Result<Vec<LabelMatcher>, CliError> {
     let text = text.trim();
     let text = text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')).unwrap_or(text);
     terms(text).map(parse_term).collect()
@@ -57,32 +60,39 @@ fn terms(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Refuses what would become one value that never occurs.
-fn check_single_term(term: &str) -> Result<(), String> {
+fn check_single_term(term: &str) -> Result<(), CliError> {
     match MISTYPED.captures(term) {
-        Some(parts) if parts.get(1).is_some() => Err(format!("{term:?}: write = once")),
-        Some(_) => Err(format!("{term:?}: separate labels by commas, or put the value in quotes")),
+        Some(parts) if parts.get(1).is_some() => {
+            Err(CliError::usage(format!("{term:?}: write = once")))
+        }
+        Some(_) => Err(CliError::usage(format!(
+            "{term:?}: separate labels by commas, or put the value in quotes"
+        ))),
         None => Ok(()),
     }
 }
 
-fn parse_term(term: &str) -> Result<LabelMatcher, String> {
+fn parse_term(term: &str) -> Result<LabelMatcher, CliError> {
     if let Some(parts) = BARE_HOST.captures(term) {
-        return LabelMatcher::parse(&format!("instance{}={}", &parts[1], &parts[2]));
+        return LabelMatcher::parse(&format!("instance{}={}", &parts[1], &parts[2]))
+            .map_err(CliError::library);
     }
 
     check_single_term(term)?;
 
     // Quotes that the shell has left in place are not meant as a part of the value.
-    let matcher = LabelMatcher::parse(term)?;
+    let matcher = LabelMatcher::parse(term).map_err(CliError::library)?;
     let inner = matcher.value().strip_prefix('\'').and_then(|rest| rest.strip_suffix('\''));
     match inner.filter(|_| term.ends_with('\'')) {
-        Some(value) => LabelMatcher::new(matcher.name(), matcher.operator(), value),
+        Some(value) => {
+            LabelMatcher::new(matcher.name(), matcher.operator(), value).map_err(CliError::library)
+        }
         None => Ok(matcher),
     }
 }
 
 /// Joins the `=` matchers of each label, since no series or alert has two values for one.
-pub(crate) fn parse_alternatives(filters: &[String]) -> Result<Vec<String>, String> {
+pub(crate) fn parse_alternatives(filters: &[String]) -> Result<Vec<String>, CliError> {
     let mut matchers = Vec::new();
     for text in filters {
         matchers.extend(parse_filter(text)?);
@@ -95,7 +105,8 @@ pub(crate) fn parse_alternatives(filters: &[String]) -> Result<Vec<String>, Stri
             matchers.iter().filter(|other| is_equality(other) && other.name() == matcher.name());
         let patterns: Vec<_> = alike.map(|other| regex::escape(other.value())).collect();
         let text = if is_equality(matcher) && patterns.len() > 1 {
-            LabelMatcher::new(matcher.name(), MatchOperator::Regex, &patterns.join("|"))?
+            LabelMatcher::new(matcher.name(), MatchOperator::Regex, &patterns.join("|"))
+                .map_err(CliError::library)?
                 .to_string()
         } else {
             matcher.to_string()

@@ -1,6 +1,7 @@
 //! `strobe up`: agent, broker and dashboard in one process, until Ctrl-C.
 
 use crate::archive::BucketArgs;
+use crate::error::CliError;
 use crate::output;
 use crate::settings::LoadedSettings;
 use clap::builder::BoolishValueParser;
@@ -191,7 +192,7 @@ pub(crate) struct UpArgs {
 }
 
 /// Runs all parts until SIGINT or SIGTERM.
-pub(crate) fn run(args: &UpArgs) -> Result<(), String> {
+pub(crate) fn run(args: &UpArgs) -> Result<(), CliError> {
     program::log_to_stderr("strobe", log::LevelFilter::Warn);
 
     // Check the settings of all parts first, so that none starts if another could not.
@@ -208,7 +209,7 @@ pub(crate) fn run(args: &UpArgs) -> Result<(), String> {
     signals.add(Signal::SIGINT);
     signals.add(Signal::SIGTERM);
     signals.add(Signal::SIGHUP);
-    signals.thread_block().map_err(|why| format!("cannot block signals: {why}"))?;
+    signals.thread_block().map_err(CliError::action("block signals"))?;
 
     // Messages that were left over go out before the dashboard is up, and need its address for their links.
     let mut config = loaded.broker()?;
@@ -217,13 +218,13 @@ pub(crate) fn run(args: &UpArgs) -> Result<(), String> {
     config.settings = config.settings.with_default("broker.alerts.external_url", &url);
 
     // The other parts need the broker, so it starts first and stops last, also when one of them fails.
-    let broker = Broker::start(config).map_err(|why| why.to_string())?;
+    let broker = Broker::start(config).map_err(CliError::library)?;
     let outcome = serve(args, &loaded, &broker);
     broker.stop();
     outcome
 }
 
-fn serve(args: &UpArgs, loaded: &LoadedSettings, broker: &Broker) -> Result<(), String> {
+fn serve(args: &UpArgs, loaded: &LoadedSettings, broker: &Broker) -> Result<(), CliError> {
     let viz = if args.no_viz { None } else { Some(start_viz(loaded, broker)?) };
     let agent = if args.no_agent { None } else { start_agent_if_possible(loaded, broker)? };
     if !args.no_agent {
@@ -240,7 +241,7 @@ fn serve(args: &UpArgs, loaded: &LoadedSettings, broker: &Broker) -> Result<(), 
 
         // Others may read a log, so the link goes only to a terminal.
         if viz.is_open_on_loopback(&access) && std::io::stdout().is_terminal() {
-            let link = broker.local_link().map_err(|why| format!("cannot make a link: {why}"))?;
+            let link = broker.local_link().map_err(CliError::action("make a link"))?;
             output::print(&format!(
                 "To add hosts, checks and channels, open this link within 10 minutes: {}{link}",
                 viz.url()
@@ -253,16 +254,16 @@ fn serve(args: &UpArgs, loaded: &LoadedSettings, broker: &Broker) -> Result<(), 
     let outcome = std::thread::scope(|scope| {
         let supervise = || supervise_agent(agent, loaded, broker, &stopping);
         let agent = (!args.no_agent).then(|| scope.spawn(supervise));
-        let waited =
-            broker.wait_for_stop_signal().map_err(|why| format!("cannot wait for signals: {why}"));
+        let waited = broker.wait_for_stop_signal().map_err(CliError::action("wait for signals"));
 
         stopping.store(true, Ordering::Release);
         let agent = agent.map_or(Ok(Ok(())), |agent| {
             agent.thread().unpark();
             agent.join()
         });
-        let agent =
-            agent.unwrap_or_else(|_| Err("the agent's supervisor thread panicked".to_owned()));
+        let agent = agent.unwrap_or_else(|_| {
+            Err(CliError::Unsuccessful("the agent's supervisor thread panicked".to_owned()))
+        });
         waited.and(agent)
     });
 
@@ -279,7 +280,7 @@ fn supervise_agent(
     loaded: &LoadedSettings,
     broker: &Broker,
     stopping: &AtomicBool,
-) -> Result<(), String> {
+) -> Result<(), CliError> {
     let mut authority = broker.authority();
     while !stopping.load(Ordering::Acquire) {
         std::thread::park_timeout(AUTHORITY_CHECK_INTERVAL);
@@ -289,21 +290,21 @@ fn supervise_agent(
         let current = broker.authority();
         if current != authority {
             authority = current;
-            agent.take().map_or(Ok(()), Agent::stop).map_err(|why| why.to_string())?;
+            agent.take().map_or(Ok(()), Agent::stop).map_err(CliError::library)?;
             log::warn!("the broker joined a cluster; enrolling this host with that cluster");
         }
         if agent.is_none() && has_free_space(broker) {
             agent = Some(start_agent(loaded, broker)?);
         }
     }
-    agent.map_or(Ok(()), Agent::stop).map_err(|why| why.to_string())
+    agent.map_or(Ok(()), Agent::stop).map_err(CliError::library)
 }
 
 /// Returns `None` if the agent has to wait for free space. Alerting needs none, and must not end with it.
 fn start_agent_if_possible(
     loaded: &LoadedSettings,
     broker: &Broker,
-) -> Result<Option<Agent>, String> {
+) -> Result<Option<Agent>, CliError> {
     match start_agent(loaded, broker) {
         Err(why) if !has_free_space(broker) => {
             log::error!("this host is not monitored until its disk has free space: {why}");
@@ -322,11 +323,11 @@ fn has_free_space(broker: &Broker) -> bool {
 }
 
 /// Starts this host's agent.
-fn start_agent(loaded: &LoadedSettings, broker: &Broker) -> Result<Agent, String> {
+fn start_agent(loaded: &LoadedSettings, broker: &Broker) -> Result<Agent, CliError> {
     let mut config = loaded.agent()?;
 
     // An agent that is enrolled already does not use the token, which then simply expires.
-    let token = broker.enrolment_token(TOKEN_LIFETIME).map_err(|why| why.to_string())?;
+    let token = broker.enrolment_token(TOKEN_LIFETIME).map_err(CliError::library)?;
     config.dir = broker.config().dir.join("agent");
     config.broker = Some(reachable(broker.quic_addr()).to_string());
     config.token = Some(token.to_string());
@@ -336,39 +337,39 @@ fn start_agent(loaded: &LoadedSettings, broker: &Broker) -> Result<Agent, String
     if let Some(instance) = &config.instance {
         broker.own_instance(instance);
     }
-    Agent::start(&config).map_err(|why| why.to_string())
+    Agent::start(&config).map_err(CliError::library)
 }
 
 /// Starts what `strobe-agent` runs besides the agent: `/metrics` for scrapers, and the multicast DNS
 /// responder.
-fn serve_metrics(config: &agent::AgentConfig) -> Result<(), String> {
+fn serve_metrics(config: &agent::AgentConfig) -> Result<(), CliError> {
     if let Some(address) = config.listen {
         let mut sampler = config.sampler(monotonic_ns, Arc::new(SchemaTableState::new()));
         sampler.emit_all_rows();
-        let exporter = Exporter::bind(address, sampler).map_err(|why| why.to_string())?;
+        let exporter = Exporter::bind(address, sampler).map_err(CliError::library)?;
         let serve = move || {
             if let Err(why) = exporter.run() {
                 log::error!("/metrics is no longer served: {why}");
             }
         };
         let thread = std::thread::Builder::new().name("strobe-exporter".to_owned()).spawn(serve);
-        thread.map_err(|why| format!("cannot start the thread that serves /metrics: {why}"))?;
+        thread.map_err(CliError::action("start the thread that serves /metrics"))?;
     }
 
     if let Some(interface) = config.announce {
-        let hostname = nix::unistd::gethostname().map_err(|why| why.to_string())?;
+        let hostname = nix::unistd::gethostname().map_err(CliError::library)?;
         let hostname = hostname.to_string_lossy().into_owned();
         let port = config.listen.map_or(0, |address| address.port());
         let instance = config.instance.as_ref().unwrap_or(&hostname);
-        announce::start(interface, instance, port).map_err(|why| why.to_string())?;
+        announce::start(interface, instance, port).map_err(CliError::library)?;
     }
     Ok(())
 }
 
-fn start_viz(loaded: &LoadedSettings, broker: &Broker) -> Result<VizServer, String> {
+fn start_viz(loaded: &LoadedSettings, broker: &Broker) -> Result<VizServer, CliError> {
     let config = loaded.viz(broker.config().dir.clone())?;
-    let viz = VizServer::start_with(config, loaded.access()?, BrokerBackend::Local(broker.clone()))
-        .map_err(|why| why.to_string())?;
+    let viz = VizServer::start(config, loaded.access()?, BrokerBackend::Local(broker.clone()))
+        .map_err(CliError::library)?;
 
     // The bound address, not the configured one, whose port may be 0.
     broker.set_dashboard_url(viz.url());

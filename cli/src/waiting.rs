@@ -1,6 +1,8 @@
 //! Waits for a broker's response: for long if the broker is busy, but not if it hangs.
 
+use crate::error::CliError;
 use crate::output::complain;
+use crate::request_error::RequestError;
 use std::sync::mpsc::{RecvTimeoutError, sync_channel};
 use std::time::Duration;
 
@@ -11,9 +13,9 @@ use std::time::Duration;
 /// The error of `ask`, or that `whom` does not answer.
 pub(crate) fn wait_for<T: Send + 'static>(
     whom: &str,
-    ask: impl FnOnce() -> Result<T, String> + Send + 'static,
+    ask: impl FnOnce() -> Result<T, CliError> + Send + 'static,
     is_alive: impl Fn() -> bool,
-) -> Result<T, String> {
+) -> Result<T, CliError> {
     let (answer, answered) = sync_channel(1);
     // The thread is never joined. If it gets no response, it ends with the process.
     std::thread::spawn(move || drop(answer.send(ask())));
@@ -25,7 +27,7 @@ pub(crate) fn wait_for<T: Send + 'static>(
         match answered.recv_timeout(CHECK_INTERVAL) {
             Ok(result) => return result,
             Err(RecvTimeoutError::Disconnected) => {
-                return Err(format!("no request was sent to {whom}"));
+                return Err(RequestError::NotSent(whom.to_owned()).into());
             }
             Err(RecvTimeoutError::Timeout) => {}
         }
@@ -41,19 +43,16 @@ pub(crate) fn wait_for<T: Send + 'static>(
         if !is_alive() {
             // The response may have arrived while the health check was timing out.
             return answered.try_recv().unwrap_or_else(|_| {
-                Err(format!(
-                    "{whom} is unresponsive: no reply for {hung_s} s. Its process may be stopped (state T \
-                     in `ps`) or blocked on disk I/O (state D). The request may still be carried out when \
-                     it resumes"
-                ))
+                Err(RequestError::Hung {
+                    server: whom.to_owned(),
+                    waited: CHECK_INTERVAL + HEALTH_TIMEOUT,
+                }
+                .into())
             });
         }
     }
 
-    Err(format!(
-        "{whom} is running, but did not respond within {max_s} s; it may be blocked on disk I/O. The \
-         request may still be carried out"
-    ))
+    Err(RequestError::Slow { server: whom.to_owned(), waited: WAIT_MAX }.into())
 }
 
 /// How long to wait before telling the user, and between health checks.
@@ -72,10 +71,18 @@ mod tests {
     fn who_is_at_work_is_waited_for_and_who_hangs_is_not() {
         let (work, done) = channel();
         let alive = || work.send("done").is_ok();
-        let at_work = wait_for("it", move || done.recv().map_err(|why| why.to_string()), alive);
+        let at_work = wait_for(
+            "it",
+            move || done.recv().map_err(|why| why.to_string()).map_err(CliError::library),
+            alive,
+        );
         assert_eq!(at_work.unwrap(), "done");
         let (_never, hangs) = channel::<()>();
-        let hung = wait_for("it", move || hangs.recv().map_err(|why| why.to_string()), || false);
-        assert!(hung.unwrap_err().starts_with("it is unresponsive: no reply for 5 s"));
+        let hung = wait_for(
+            "it",
+            move || hangs.recv().map_err(|why| why.to_string()).map_err(CliError::library),
+            || false,
+        );
+        assert!(hung.unwrap_err().to_string().starts_with("it is unresponsive: no reply for 5 s"));
     }
 }

@@ -3,9 +3,6 @@
 use std::fs;
 use std::path::Path;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_host::*;
-
 /// One pool of hugetlb pages.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct HugetlbPool {

@@ -7,9 +7,7 @@
 //! [`host`] reads the host's settings, [`measure`] finds out whether huge pages pay off, and [`plan`]
 //! configures them. [`resident::give_back`] releases memory that a program needed only to start.
 
-#[doc(hidden)]
 pub mod available;
-#[doc(hidden)]
 #[expect(unsafe_code, reason = "a global allocator")]
 pub mod heap;
 pub mod host;
@@ -20,9 +18,4 @@ pub mod region;
 #[expect(unsafe_code, reason = "malloc_trim, mallopt, and madvise on code")]
 pub mod resident;
 
-mod deprecated;
-
 pub use region::{MemoryRegion, ObtainedPages, PageRefusal, RegionError, WantedPages};
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_root::*;

@@ -7,9 +7,6 @@
 
 use crate::{MemoryRegion, ObtainedPages, WantedPages};
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_measure::*;
-
 /// The timings for one size of region.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct PageTiming {

@@ -9,17 +9,11 @@
 //! [`plan`] changes nothing. [`SetupPlan::apply`] carries out the steps in order and reports what each file
 //! held before. The pool only grows: pages that others asked for stay.
 
-#[expect(deprecated, reason = "the released path of the function")]
-pub use crate::deprecated::functions::apply;
-
 use crate::host::HugetlbPool;
 use std::fmt::Write as _;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_plan::*;
 
 /// The changes that a host needs; none if it is configured already.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

@@ -21,9 +21,6 @@ use std::fmt;
 use std::num::NonZeroUsize;
 use std::ptr::NonNull;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_region::*;
-
 /// The best kind of page to try. If it is refused, the next smaller kind is tried.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum WantedPages {

@@ -24,12 +24,6 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-#[expect(deprecated, reason = "it was released at this path")]
-pub use crate::deprecated::functions::compare;
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_agents::*;
-
 /// What to compare.
 #[derive(Clone, Debug)]
 pub struct AgentComparison {

@@ -19,9 +19,6 @@ use strobe_store::{OpenedStore, check};
 use strobe_wire::message::ApiRequest;
 use strobe_wire::pki::CertificateAuthority;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_broker::*;
-
 /// A running broker. Dropping it stops the process and removes its directory.
 #[derive(Debug)]
 pub struct BrokerProcess {

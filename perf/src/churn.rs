@@ -26,12 +26,6 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-#[expect(deprecated, reason = "it was released at this path")]
-pub use crate::deprecated::functions::churn::measure;
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_churn::*;
-
 /// What to measure.
 #[derive(Clone, Debug)]
 pub struct ChurnOptions {

@@ -19,12 +19,6 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-#[expect(deprecated, reason = "it was released at this path")]
-pub use crate::deprecated::functions::families::measure;
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_families::*;
-
 /// What to measure.
 #[derive(Clone, Debug)]
 pub struct LargeHostOptions {

@@ -2,9 +2,6 @@
 
 use std::time::{Duration, Instant};
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_gaps::*;
-
 /// The gaps between one agent's acknowledgements.
 #[derive(Clone, Debug, Default)]
 pub struct AckGaps {

@@ -14,18 +14,11 @@ use ureq::unversioned::transport::{
 };
 use ureq::{Agent, Error};
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_http::*;
-
 /// A connection to a port of this host, kept open.
 #[derive(Debug)]
 pub struct HttpClient {
     agent: Agent,
 }
-
-// The released type had these traits, and ureq's agent lacks them. After a panic, the next request fails or works.
-impl std::panic::UnwindSafe for HttpClient {}
-impl std::panic::RefUnwindSafe for HttpClient {}
 
 /// Gives ureq the same open socket whenever it wants a connection.
 #[derive(Debug)]

@@ -23,5 +23,3 @@ pub mod run;
 pub mod suite;
 mod thread_times;
 mod wait;
-
-mod deprecated;

@@ -30,9 +30,6 @@ use strobe_wire::message::{ControlMessage, Hello, IncomingMessage, MessageReader
 use strobe_wire::message::{FrameWriter, frame_prefix};
 use strobe_wire::schema::Schema;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_load::*;
-
 /// What all agents of a run share.
 #[derive(Debug)]
 pub struct LoadPlan {
@@ -410,7 +407,7 @@ impl SimulatedAgent {
                 self.state = AgentState::Greeting(*conn, stream);
                 self.greeting = Some(PendingWelcome { since: now, heard_at: now });
                 self.reader = MessageReader::default();
-                self.frames = link.frame_writer(*conn);
+                self.frames = FrameWriter::default();
                 self.out.clear();
 
                 if self.has_choice() {
@@ -424,7 +421,7 @@ impl SimulatedAgent {
             }
             LinkEvent::Readable { .. } => self.read(now, link, stats),
             LinkEvent::Closed { why, .. } => {
-                if why.is_port_closed() {
+                if *why == strobe_wire::link::CloseReason::PortClosed {
                     self.silent_broker = Some(self.target());
                 }
                 self.on_connection_lost(now, &why.to_string(), stats);

@@ -13,9 +13,6 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_peers::*;
-
 /// A program that Strobe is measured beside.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum PeerKind {

@@ -6,9 +6,6 @@ use std::fs;
 use std::ops::{Deref, DerefMut};
 use std::process::Child;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_process::*;
-
 /// A process that is measured over a while.
 #[derive(Clone, Copy, Debug)]
 pub struct ProcessMeter {

@@ -5,9 +5,6 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_report::*;
-
 /// A Markdown table.
 #[derive(Clone, Debug)]
 pub struct MarkdownTable {

@@ -15,12 +15,6 @@ use strobe_wire::message::frame_prefix;
 use strobe_wire::random::SeededRandom;
 use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
 
-#[expect(deprecated, reason = "it was released at this path")]
-pub use crate::deprecated::functions::message;
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_rows::*;
-
 /// How a host's series are divided into sections.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum SectionLayout {

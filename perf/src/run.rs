@@ -26,12 +26,6 @@ use strobe_wire::pki::{
 };
 use strobe_wire::schema::Schema;
 
-#[expect(deprecated, reason = "it was released at this path")]
-pub use crate::deprecated::functions::replay;
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_run::*;
-
 /// The size and the duration of a load run.
 #[derive(Clone, Debug)]
 pub struct FleetLoad {

@@ -47,7 +47,6 @@ impl LedgerWriter {
     }
 
     /// Makes its name the `instance` too, by which a cluster chooses the owner.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_instance(self) -> Self {
         Self { instance: self.name.clone(), ..self }
@@ -185,7 +184,6 @@ fn sample(pair: &serde_json::Value) -> (i64, u64) {
 ///
 /// # Errors
 /// What the socket says.
-#[doc(hidden)]
 pub fn post_remote_write(address: &str, body: &[u8]) -> std::io::Result<u16> {
     let head = format!(
         "POST /api/v1/write HTTP/1.1\r\nHost: {address}\r\nContent-Type: application/x-protobuf\r\n\

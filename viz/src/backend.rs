@@ -12,9 +12,6 @@ use strobe_wire::message::RequestOrigin;
 pub use strobe_broker::FeedUpdate;
 pub use strobe_promql::CallerHandle;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_backend::*;
-
 /// The broker that viz forwards requests to and gets live updates from.
 #[derive(Clone, Debug)]
 pub enum BrokerBackend {
@@ -91,7 +88,6 @@ impl BrokerBackend {
 
         match response.status {
             200 => Ok(response.body),
-            404 => Err("the broker is too old to support sign-in and HTTPS: upgrade it".to_owned()),
             _ => {
                 let body: serde_json::Value =
                     serde_json::from_slice(&response.body).unwrap_or_default();

@@ -9,9 +9,6 @@ use crate::http_connection::{FrontLimits, HEADERS_MAX};
 use crate::live::LiveLimits;
 use crate::tls::machine_name;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_config::*;
-
 /// Everything viz needs to know.
 #[derive(Clone, Debug)]
 pub struct VizConfig {

@@ -7,9 +7,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::live::LiveCounts;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_counters::*;
-
 /// Viz's own metrics, shared between the event loop and the workers.
 #[derive(Debug, Default)]
 pub struct VizCounters {

@@ -12,9 +12,6 @@ use strobe_wire::schema::{Column, Schema};
 use crate::traffic::{HostTraffic, MarkedLinks, marked_link};
 use crate::zfs_cache::ZfsCache;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_fleet::*;
-
 /// The columns of one schema that the fleet table needs.
 #[derive(Debug, Default)]
 pub struct SummaryPlan {

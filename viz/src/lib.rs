@@ -34,13 +34,7 @@ mod workers;
 mod write_buffer;
 mod zfs_cache;
 
-mod deprecated;
-
 pub use access::config::AccessConfig;
 pub use config::VizConfig;
 pub use run::{VizError, VizServer};
-#[doc(hidden)]
 pub use tls::check_tls_files;
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_root::*;

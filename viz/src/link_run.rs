@@ -32,9 +32,6 @@ use crate::port_probe::{PortProbe, REFUSED};
 use crate::remote::{RemoteBroker, RemoteEnd, pair};
 use crate::session::{BrokerSession, SessionParts};
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_link_run::*;
-
 /// The settings of the link to a broker.
 #[derive(Clone, Debug)]
 pub struct LinkSettings {
@@ -298,8 +295,7 @@ impl LinkLoop {
         let token = self.settings.token.ok_or(BrokerLinkError::NoToken)?;
         let subject = CertificateSubject { role: CertificateRole::Viz, host: HostId(0) };
         let request = CertificateRequest::load_or_create(&self.settings.dir)?;
-        let mut enrol =
-            EnrolmentClient::begin_with(clock(), link, broker, token, subject, request)?;
+        let mut enrol = EnrolmentClient::begin(clock(), link, broker, token, subject, request)?;
         let port_probe = PortProbe::send(broker);
         let mut events = Events::with_capacity(16);
 

@@ -78,7 +78,7 @@ fn run(args: &[String]) -> Result<ExitCode, Box<dyn std::error::Error>> {
         std::thread::park_timeout(CONNECT_WAIT);
     }
 
-    let viz = VizServer::start_with(config, access.clone(), BrokerBackend::Remote(remote))?;
+    let viz = VizServer::start(config, access.clone(), BrokerBackend::Remote(remote))?;
     program::say(&format!("Strobe's dashboard: {}", viz.url()));
     viz.first_steps(&access).iter().for_each(|line| program::say(line));
     signals.wait()?;

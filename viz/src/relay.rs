@@ -9,12 +9,6 @@ use crate::http_connection::{HttpMethod, HttpRefusal, HttpRequest};
 use crate::streamed_body::StreamedBody;
 use crate::write_buffer::WriteBuffer;
 
-#[expect(deprecated, reason = "released at this path")]
-pub use crate::deprecated::response_relay::{RelayError, ResponseRelay};
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_relay::*;
-
 /// A worker's whole response.
 pub(crate) struct HttpResponse {
     status: u16,

@@ -12,9 +12,6 @@ use strobe_wire::message::{ApiRequest, ApiResponse, HttpAnswer};
 use crate::backend::{CallerHandle, FeedUpdate, unavailable};
 use strobe_wire::message::RequestOrigin;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_remote::*;
-
 /// A remote broker as the workers see it: their end of the queues.
 #[derive(Clone, Debug)]
 pub struct RemoteBroker {

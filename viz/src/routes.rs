@@ -9,7 +9,7 @@ use serde::Serialize;
 use std::io::{self, Write as _};
 use std::sync::Arc;
 use strobe_broker::api::{LogRequestKind, WRITTEN_HEADERS, is_elasticsearch_path, is_sample_push};
-use strobe_broker::dashboard::{GRANT_PATH, PACKED_PARAM, PACKED_TYPE, PackedAnswer};
+use strobe_broker::dashboard::{PACKED_PARAM, PACKED_TYPE, PackedAnswer};
 use strobe_wire::message::{ApiRequest, ApiResponse, HttpAnswer, ResponseHeader};
 use strobe_wire::pki;
 
@@ -139,14 +139,6 @@ impl Router {
             return text(503, &String::from_utf8_lossy(&own.body));
         }
 
-        // With a broker that is too old to sign people in, the link is up and still nothing is served.
-        if context.origin.asks_sign_in {
-            let answer =
-                self.backend.api_from(get_request(GRANT_PATH), &context.origin, &context.caller);
-            if answer.response.status == 503 {
-                return broker_refusal(answer);
-            }
-        }
         text(200, ready)
     }
 

@@ -257,18 +257,9 @@ impl<'a> BrokerSession<'a> {
 
     /// Sends a call on a new stream of the current connection.
     fn send_call(&mut self, stream: StreamId, call: BrokerCall) {
-        let mut out = encode(&ControlMessage::ApiRequest(call.request.clone()));
-
-        // An older broker would close the connection on a message that it does not know.
-        if self.link.knows_origin(self.conn) {
-            out = [encode(&ControlMessage::Origin(Box::new(call.origin().clone()))), out]
-                .concat()
-                .into();
-        } else if call.origin().asks_sign_in {
-            // It would also answer anybody.
-            self.link.reset(self.conn, stream);
-            return call.answer(unavailable(503, BROKER_TOO_OLD));
-        }
+        let origin = encode(&ControlMessage::Origin(Box::new(call.origin().clone())));
+        let request = encode(&ControlMessage::ApiRequest(call.request.clone()));
+        let out = [origin, request].concat().into();
         self.start_stream(StreamKey { conn: self.conn, stream }, out, Some(call));
     }
 
@@ -469,8 +460,6 @@ impl<'a> BrokerSession<'a> {
     }
 }
 
-const BROKER_TOO_OLD: &str =
-    "this dashboard requires sign-in, which its broker is too old to support: upgrade the broker";
 /// Long enough for what was published before the second subscription to arrive by the first.
 const OVERLAP: Duration = Duration::from_secs(1);
 const PING_EVERY: Duration = Duration::from_secs(1);

@@ -7,9 +7,6 @@ use tungstenite::{Bytes, Error, Message, Utf8Bytes, WebSocket};
 
 use crate::live::REQUEST_BYTES_MAX;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_web_socket::*;
-
 /// The server's end of one browser's WebSocket.
 #[derive(Debug)]
 pub struct BrowserSocket {

@@ -24,7 +24,12 @@ fn running_out_of_descriptors_is_survived() {
     let (remote, _end) = pair();
     let dir = std::env::temp_dir().join(format!("viz-emfile-{}", std::process::id()));
     let config = VizConfig::plain("127.0.0.1:0".parse().unwrap(), dir.clone());
-    let viz = VizServer::start(config, BrokerBackend::Remote(remote)).unwrap();
+    let viz = VizServer::start(
+        config,
+        strobe_viz::AccessConfig::default(),
+        BrokerBackend::Remote(remote),
+    )
+    .unwrap();
     let addr = viz.addr();
     assert!(metrics(addr).unwrap().contains("strobe_viz_accept_failed_total 0\n"));
     let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE).unwrap();

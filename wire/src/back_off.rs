@@ -21,7 +21,6 @@ impl BackOff {
     }
 
     /// Creates a back-off for [`Self::failed_evenly`], where there is no fleet that could retry in step.
-    #[doc(hidden)]
     #[must_use]
     pub fn even(min: Duration, max: Duration) -> Self {
         Self::new(min, max, 0)
@@ -34,7 +33,6 @@ impl BackOff {
     }
 
     /// Like [`Self::failed`], without the jitter.
-    #[doc(hidden)]
     pub fn failed_evenly(&mut self) -> Duration {
         // The exponent is capped so that the shift cannot overflow in a long outage.
         let whole = self.min.saturating_mul(1 << self.failures.min(16)).min(self.max);

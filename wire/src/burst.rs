@@ -14,9 +14,6 @@
 use crate::limits::SECTION_COLUMNS_MAX;
 use crate::logs::varint;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_burst::*;
-
 /// A block being filled.
 #[derive(Clone, Debug)]
 pub struct BurstPacker {

@@ -19,9 +19,6 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_enrol::*;
-
 /// The state of one enrolment attempt.
 pub struct EnrolmentClient {
     token: EnrolmentToken,
@@ -75,26 +72,11 @@ pub enum EnrolError {
 }
 
 impl EnrolmentClient {
-    /// Generates a key and dials the broker.
-    ///
-    /// # Errors
-    /// The key could not be generated, or the connection not started.
-    pub fn begin(
-        now: Instant,
-        link: &mut QuicLink,
-        broker: SocketAddr,
-        token: EnrolmentToken,
-        subject: CertificateSubject,
-    ) -> Result<Self, EnrolError> {
-        Self::begin_with(now, link, broker, token, subject, CertificateRequest::generate()?)
-    }
-
-    /// Like [`Self::begin`], with a key that outlasts this attempt.
+    /// Dials the broker, with a key that outlasts this attempt.
     ///
     /// # Errors
     /// The connection could not be started.
-    #[doc(hidden)]
-    pub fn begin_with(
+    pub fn begin(
         now: Instant,
         link: &mut QuicLink,
         broker: SocketAddr,

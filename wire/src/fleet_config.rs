@@ -22,7 +22,6 @@
 
 mod pipelines;
 
-#[doc(hidden)]
 pub use pipelines::{DIGEST_WANTS_PIPELINES, PIPELINES};
 
 use crate::ids::HostId;
@@ -206,7 +205,6 @@ impl FleetConfig {
     }
 
     /// Returns the log pipelines as TOML. The text is empty if there are none.
-    #[doc(hidden)]
     #[must_use]
     pub fn pipelines(&self) -> &str {
         let found = self.sections.iter().find_map(|section| section.values.get(PIPELINES));
@@ -214,7 +212,6 @@ impl FleetConfig {
     }
 
     /// Returns whether it has pipelines or log settings, which brokers before those cannot read.
-    #[doc(hidden)]
     #[must_use]
     pub fn configures_logs(&self) -> bool {
         let mut keys = self.sections.iter().flat_map(|section| section.values.keys());

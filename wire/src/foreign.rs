@@ -25,7 +25,6 @@ pub fn lines(text: &str) -> Cow<'_, str> {
 }
 
 /// Formats a table whose columns are as wide as their widest cell.
-#[doc(hidden)]
 #[must_use]
 pub fn table(head: &[&str], rows: &[Vec<String>]) -> String {
     // Cells hold text from other machines. Line breaks and terminal escapes in it are made visible.

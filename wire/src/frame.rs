@@ -27,7 +27,6 @@
 //! and sealing 77 instead of 113. That needs 0.7 MB of tables, so it is a feature, `fast-crc`, which
 //! brokers use. An agent seals a dozen frames a second and uses the instruction.
 
-#[doc(hidden)]
 pub mod delta;
 mod shared;
 
@@ -47,9 +46,6 @@ use rkyv::with::InlineAsBox;
 use rkyv::{Archive, Deserialize, Serialize};
 use std::mem::MaybeUninit;
 use std::ops::Range;
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_frame::*;
 
 /// The fixed part of a frame: its origin, time and kind.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -2,9 +2,6 @@
 
 use crate::message::HostInfo;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_health::*;
-
 /// How fresh a host's data is.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum HostFreshness {

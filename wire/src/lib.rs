@@ -9,13 +9,8 @@
 //! Time is always an argument, except for the timestamps of log lines. Only [`link`] has a socket, and only
 //! [`program::spawn`] uses `unsafe`.
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_root::*;
-
-#[doc(hidden)]
 pub mod at_rest;
 pub mod back_off;
-#[doc(hidden)]
 pub mod bounded_cache;
 pub mod burst;
 pub mod enrol;
@@ -23,37 +18,26 @@ pub mod fleet_config;
 pub mod foreign;
 pub mod frame;
 pub mod health;
-#[doc(hidden)]
 pub mod helper_threads;
 pub mod ids;
 pub mod limits;
 pub mod link;
-#[doc(hidden)]
 pub mod logs;
 pub mod lookup;
 pub mod message;
 pub mod networks;
 pub mod pki;
 pub mod program;
-#[doc(hidden)]
 pub mod random;
-#[doc(hidden)]
 pub mod replace;
 pub mod schema;
 pub mod score;
 pub mod secret_source;
 pub mod secret_url;
-#[doc(hidden)]
 pub mod server_trust;
 pub mod settings;
 pub mod shard;
-#[doc(hidden)]
 pub mod shared_sort;
-#[doc(hidden)]
 pub mod sync;
 pub mod text_file;
 pub mod utc;
-#[doc(hidden)]
-pub mod utf16;
-
-mod deprecated;

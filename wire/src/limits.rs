@@ -13,12 +13,10 @@ pub const MESSAGE_BYTES_MAX: usize = 16 << 20;
 /// Bytes of an HTTP API response that is sent to a separate viz process.
 pub const API_ANSWER_BYTES_MAX: usize = 256 << 20;
 /// The longest time for which an agent holds its frames back.
-#[doc(hidden)]
 pub const SEND_INTERVAL_MAX_MS: u64 = 60_000;
 /// Labels of one log stream, or of a series that an agent sends. Brokers up to 0.1.2 read no series with more.
 pub const LABELS_MAX: usize = 64;
 /// Labels of one series that a broker receives, scrapes or records.
-#[doc(hidden)]
 pub const SERIES_LABELS_MAX: usize = 256;
 /// Bytes of one label name or metric name.
 pub const LABEL_NAME_BYTES_MAX: usize = 256;

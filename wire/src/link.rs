@@ -58,16 +58,12 @@ pub use event::{
     CloseReason, DistrustReason, IncomingDatagram, LinkCounters, LinkError, LinkEvent,
     OutgoingDatagrams, ReceiveProgress, StreamError, TrafficCounts,
 };
-#[doc(hidden)]
 pub use lending::LentConnection;
 pub use quinn_proto::StreamId;
 pub use slot::ConnId;
 pub use socket::{LinkSocket, OffloadMode, ReceiveTime, SocketConfig, SocketProgress};
 pub use stream::RECV_BYTES;
 pub use transport::{IDLE_TIMEOUT, KEEP_ALIVE};
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_link::*;
 
 #[cfg(test)]
 mod tests;

@@ -13,25 +13,16 @@
 //! - An agent sends `Replay` on a second stream, then what waited in its spool.
 //! - A viz opens one stream per request: `Origin`, `ApiRequest` → `Headers`, `ApiResponse`.
 //! - A viz subscribes on another: `Subscribe` → `Host` messages, schemas and frames.
-//! - An enrolling client sends `Enrol` → `Enrolled`; a joining broker `Join` → `Joined`.
+//! - An enrolling client sends `Enrol` → `Enrolled`; a joining broker `AskTerms` → `Terms`, and `Join` → `Joined`.
 //! - Between brokers, the frames belong to the control plane and are opaque here.
 //!
 //! When a client's certificate nears expiry, the broker sends `RenewDue` on the agent's stream or the viz's
 //! subscription. The client replies with `Renew`, and the broker with `Enrolled`.
 //!
-//! An unknown message breaks a stream, so newer ones are sent only if the negotiated ALPN includes them:
-//!
-//! | messages | since |
-//! |---|---|
-//! | `Configure`, `Configured`, `Ask`, `Answer` | [`ALPN_AGENT_SECOND`] |
-//! | `Clock` | `strobe-agent/3` |
-//! | tag 3 | `strobe-agent/4` |
-//! | tags 4 and 5, and deltas of more sections | [`ALPN_AGENT`] |
-//! | `Origin`, `Headers` | [`ALPN_VIZ`] |
+//! An unknown message breaks a stream, so a new one needs a new version in `link/alpn.rs`.
 
 mod frame_writer;
 mod http;
-#[doc(hidden)]
 pub mod packed_schema;
 mod reader;
 
@@ -45,37 +36,7 @@ use rkyv::{Archive, Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_message::*;
-#[doc(hidden)]
 pub use frame_writer::FrameWriter;
-
-/// ALPN of an agent's connection (client certificate required).
-pub const ALPN_AGENT: &[u8] = b"strobe-agent/5";
-/// The fourth version of the agent's protocol, which lacks packed schemas and remembers fewer frames.
-pub(crate) const ALPN_AGENT_FOURTH: &[u8] = b"strobe-agent/4";
-/// The third version of the agent's protocol, which also lacks delta frames.
-pub(crate) const ALPN_AGENT_THIRD: &[u8] = b"strobe-agent/3";
-/// The second version of the agent's protocol, which also lacks `Clock`.
-pub const ALPN_AGENT_SECOND: &[u8] = b"strobe-agent/2";
-/// The first version of the agent's protocol, which also lacks fleet configuration and questions.
-pub const ALPN_AGENT_FIRST: &[u8] = b"strobe-agent/1";
-
-/// Returns whether this program should speak the protocols of the previous release, so that a test can
-/// upgrade brokers and agents one by one. Always false in release builds.
-#[must_use]
-pub fn is_previous() -> bool {
-    cfg!(debug_assertions) && std::env::var_os("STROBE_TEST_PREVIOUS").is_some()
-}
-
-/// ALPN of a viz connection (client certificate required).
-pub const ALPN_VIZ: &[u8] = b"strobe-viz/2";
-/// The first version of the viz protocol, which lacks `Origin` and `Headers`, and so all of signing in.
-pub const ALPN_VIZ_FIRST: &[u8] = b"strobe-viz/1";
-/// ALPN of another broker's connection (client certificate required).
-pub const ALPN_PEER: &[u8] = b"strobe-peer/1";
-/// ALPN of an enrolment (no client certificate yet; the token is the proof).
-pub const ALPN_ENROL: &[u8] = b"strobe-enrol/1";
 
 /// Any message that is not a frame.
 ///
@@ -153,8 +114,8 @@ pub enum ControlMessage {
     },
     /// Broker → agent: where the brokers of its cluster are, `host:port` each.
     Brokers(Vec<String>),
-    /// Joining broker → cluster member, on a connection without a certificate.
-    Join {
+    /// `Join` and `AskTerms`, as version 0.1.3 sends them.
+    ReleasedJoin {
         /// The token's secret part.
         secret: Vec<u8>,
         /// `host:port` where peers and agents will reach it.
@@ -173,8 +134,8 @@ pub enum ControlMessage {
         /// The authority's certificate, DER.
         ca: Vec<u8>,
     },
-    /// Broker → agent: send the samples that the flight recorder holds, and those that follow.
-    Burst,
+    /// Never sent. It keeps the numbers of the later variants.
+    Retired,
     /// Agent → broker, before its `Hello`: these frames of its boot are in its spool, and will come on a
     /// separate stream alongside newer ones. Both numbers are 0 if the spool holds only earlier boots.
     Spooled {
@@ -232,11 +193,31 @@ pub enum ControlMessage {
         /// CLOCK_BOOTTIME in ns.
         boottime_ns: u64,
     },
-    /// Viz → broker, on a request's stream before its `ApiRequest`: who is asking. It may be sent only if
-    /// [`crate::link::QuicLink::knows_origin`], and a broker must expect requests without it.
+    /// Viz → broker, on a request's stream before its `ApiRequest`: who is asking.
     Origin(Box<RequestOrigin>),
-    /// Broker → viz, before an `ApiResponse` that has further headers. The same condition holds as for `Origin`.
+    /// Broker → viz, before an `ApiResponse` that has further headers.
     Headers(Vec<ResponseHeader>),
+    /// Joining broker → cluster member, on a connection without a certificate.
+    Join {
+        /// The token's secret part.
+        secret: Vec<u8>,
+        /// `host:port` where peers and agents will reach it.
+        address: String,
+        /// The id of its disk.
+        disk: u64,
+        /// The names of the cluster features that it supports.
+        features: Vec<String>,
+    },
+    /// Broker → member of a cluster that it may join: what would happen to its data there. It uses up no token.
+    AskTerms {
+        /// The token's secret part.
+        secret: Vec<u8>,
+    },
+    /// Member → broker, after `AskTerms`.
+    Terms {
+        /// The terms.
+        json: String,
+    },
 }
 
 // The secrets of tokens and the authority's key stay out of logs.
@@ -267,13 +248,15 @@ impl fmt::Debug for ControlMessage {
                 write!(f, "Resume {{ acknowledged_seq: {acknowledged_seq:?}, silent: {silent:?} }}")
             }
             Self::Brokers(inner) => write!(f, "Brokers({inner:?})"),
-            Self::Join { address, disk, .. } => {
+            Self::AskTerms { .. } => f.write_str("AskTerms { .. }"),
+            Self::Terms { json } => write!(f, "Terms {{ json: {json:?} }}"),
+            Self::Join { address, disk, .. } | Self::ReleasedJoin { address, disk, .. } => {
                 write!(f, "Join {{ address: {address:?}, disk: {disk:?}, .. }}")
             }
             Self::Joined { cluster, broker, ca, .. } => {
                 write!(f, "Joined {{ cluster: {cluster:?}, broker: {broker:?}, ca: {ca:?}, .. }}")
             }
-            Self::Burst => f.write_str("Burst"),
+            Self::Retired => f.write_str("Retired"),
             Self::Spooled { first_seq, last_seq } => {
                 write!(f, "Spooled {{ first_seq: {first_seq:?}, last_seq: {last_seq:?} }}")
             }

@@ -24,8 +24,6 @@ mod https;
 mod subject;
 mod token;
 
-#[expect(deprecated, reason = "the released path of the function")]
-pub use crate::deprecated::functions::request;
 pub use error::PkiError;
 pub use file::{pem, write_private};
 pub use https::{PersonSubject, is_dashboard_name};
@@ -44,9 +42,6 @@ use sha2::{Digest, Sha256};
 use std::fmt;
 use std::path::Path;
 use std::time::Duration;
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_pki::*;
 
 /// The fleet's certificate authority.
 pub struct CertificateAuthority {
@@ -223,7 +218,6 @@ impl CertificateRequest {
     ///
     /// # Errors
     /// The file cannot be written.
-    #[doc(hidden)]
     pub fn load_or_create(dir: &Path) -> Result<Self, PkiError> {
         if let Some(file) = read_pem(dir, ENROLMENT_FILE)?
             && let (Ok(key_der), Some(csr_der)) = (file.key(), file.request())
@@ -239,7 +233,6 @@ impl CertificateRequest {
     }
 
     /// Removes the saved request. Call it once the certificate is saved.
-    #[doc(hidden)]
     pub fn remove(dir: &Path) {
         let path = dir.join(ENROLMENT_FILE);
         if let Err(why) = std::fs::remove_file(&path) {

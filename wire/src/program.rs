@@ -34,7 +34,7 @@ pub fn settings(keys: &[SettingKey], args: &[String]) -> Result<Settings, Settin
         None => None,
         Some(path) => Some(
             text_file::read(path.as_ref())
-                .map_err(|why| SettingsError::File { path: path.clone(), why })?,
+                .map_err(|why| SettingsError::File { path: path.clone(), why: why.to_string() })?,
         ),
     };
 
@@ -46,7 +46,6 @@ pub fn settings(keys: &[SettingKey], args: &[String]) -> Result<Settings, Settin
 ///
 /// # Errors
 /// It is not the name of a level.
-#[doc(hidden)]
 pub fn set_log_level(name: &str) -> Result<(), SettingsError> {
     let level = name
         .parse()

@@ -6,7 +6,6 @@
 
 mod hasher;
 
-#[doc(hidden)]
 pub use hasher::SchemaHasher;
 
 use crate::ids::SchemaId;
@@ -14,9 +13,6 @@ use crate::limits::{
     LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, LABELS_MAX, SECTION_COLUMNS_MAX, SERIES_LABELS_MAX,
 };
 use rkyv::{Archive, Deserialize, Serialize};
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_schema::*;
 
 /// Label pairs, sorted by name, no name twice, no empty value.
 #[derive(

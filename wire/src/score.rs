@@ -22,9 +22,6 @@ use crate::ids::SchemaId;
 use crate::schema::{Column, ColumnKind, Labels, Schema};
 use std::sync::Arc;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_score::*;
-
 /// The derived section that holds the score series of a schema.
 #[derive(Debug)]
 pub struct ScoreSection {

@@ -77,7 +77,7 @@ impl SecretSource {
             SecretPlace::File(path) => read_file(path)?,
             SecretPlace::Variable(name) => {
                 let value = environment(name).ok_or("the environment variable is not set")?;
-                text_file::decode(value.into_vec())?
+                text_file::decode(&value.into_vec()).map_err(|why| why.to_string())?
             }
             SecretPlace::Credential(name) => {
                 // A slash would lead out of the directory.
@@ -112,7 +112,9 @@ impl fmt::Display for SecretSource {
 fn read_file(path: &Path) -> Result<String, String> {
     // Opening a pipe would block beyond any timeout, and a device may never end.
     match path.metadata() {
-        Ok(found) if found.is_file() && found.len() <= FILE_BYTES_MAX => text_file::read(path),
+        Ok(found) if found.is_file() && found.len() <= FILE_BYTES_MAX => {
+            text_file::read(path).map_err(|why| why.to_string())
+        }
         Ok(_) => Err("expected a regular file of at most 4 MiB".to_owned()),
         Err(why) => Err(why.to_string()),
     }

@@ -11,10 +11,7 @@ mod units;
 mod value;
 
 pub use lists::list_items;
-#[doc(hidden)]
-#[doc(hidden)]
 pub use pasted::as_typed;
-#[doc(hidden)]
 pub use units::prometheus_duration_ms;
 pub use units::{duration_ms, duration_within, size_bytes, size_within};
 pub use value::SettingSource;
@@ -25,9 +22,6 @@ use crate::secret_url::{HIDDEN, SecretUrl, without_secrets};
 use std::collections::BTreeMap;
 use std::fmt;
 use value::{SettingPart, SettingValue};
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_settings::*;
 
 /// One key of the configuration.
 #[derive(Clone, Copy, Debug)]
@@ -296,7 +290,6 @@ impl Settings {
     ///
     /// # Errors
     /// [`SettingsError::Value`], with that item and its source.
-    #[doc(hidden)]
     pub fn parse_list<T>(
         &self,
         name: &'static str,

@@ -18,9 +18,6 @@ use crate::ids::HostId;
 use crate::limits::{SHARDS, VIRTUAL_NODES};
 use std::collections::BTreeMap;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_shard::*;
-
 /// A logical shard, `0..SHARDS`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Shard(pub u16);

@@ -20,7 +20,6 @@ mod drives;
 mod error;
 mod exporters;
 #[cfg(any(test, feature = "fuzz"))]
-#[doc(hidden)]
 pub mod fuzz;
 #[expect(unsafe_code, reason = "the kernel passes commands to devices only by ioctl")]
 mod ioctl;
@@ -35,7 +34,6 @@ use std::io::{Write, stderr, stdout};
 use std::process::ExitCode;
 
 /// Does what the command line asks for.
-#[doc(hidden)]
 #[must_use]
 pub fn run_program() -> ExitCode {
     let outcome =

@@ -157,7 +157,7 @@ pub(super) fn read(path: &Path) -> Result<TextfileContents, String> {
     }
 
     // A file that cannot be decoded as a whole may be wrong only in a comment. If not, `check` names the line.
-    let bytes = text_file::decode(bytes.clone()).map_or(bytes, String::into_bytes);
+    let bytes = text_file::decode(&bytes).map_or(bytes, String::into_bytes);
 
     Ok(TextfileContents {
         path: path.to_string_lossy().into_owned(),

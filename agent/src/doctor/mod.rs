@@ -23,9 +23,6 @@ use std::sync::Arc;
 use strobe_wire::foreign;
 use strobe_wire::settings::SettingSource;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_doctor::*;
-
 /// The result of all checks.
 #[derive(Clone, PartialEq, Debug)]
 pub struct DoctorReport {

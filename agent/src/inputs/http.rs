@@ -11,8 +11,11 @@ pub(crate) struct HttpMessage {
     state: HttpParseState,
     body: Vec<u8>,
     body_max: usize,
-    /// The request line or status line.
-    pub(crate) line: String,
+    /// Of a request.
+    pub(crate) method: String,
+    pub(crate) target: String,
+    /// Of a response.
+    pub(crate) status: u16,
     pub(crate) content_type: String,
     pub(crate) content_encoding: String,
     /// Where a redirect leads.
@@ -64,7 +67,9 @@ impl HttpMessage {
             state: HttpParseState::Head,
             body: Vec::new(),
             body_max,
-            line: String::new(),
+            method: String::new(),
+            target: String::new(),
+            status: 0,
             content_type: String::new(),
             content_encoding: String::new(),
             location: String::new(),
@@ -114,11 +119,6 @@ impl HttpMessage {
         }
     }
 
-    /// Returns the status code of a response, or 0 if it is malformed.
-    pub(crate) fn status(&self) -> u16 {
-        self.line.split(' ').nth(1).and_then(|status| status.parse().ok()).unwrap_or(0)
-    }
-
     /// Returns the body received so far.
     pub(crate) fn body(&self) -> &[u8] {
         &self.body
@@ -143,31 +143,36 @@ impl HttpMessage {
         // What follows the blank line belongs to the body.
         let rest = bytes.get((end + 4).saturating_sub(before)..).unwrap_or(&[]);
         let head = std::mem::take(&mut self.pending);
-        let head = head.get(..end).unwrap_or(&[]);
-        let head = std::str::from_utf8(head).map_err(|_| HttpError::MalformedHead)?;
+        let head = head.get(..end + 4).unwrap_or(&[]);
         self.state = self.parse_head(from, head)?;
         Ok(rest)
     }
 
-    fn parse_head(&mut self, from: HttpSender, head: &str) -> Result<HttpParseState, HttpError> {
-        let mut lines = head.split("\r\n");
-        let line = lines.next().unwrap_or_default();
-        let is_http = match from {
-            HttpSender::Server => line.starts_with("HTTP/1.") && line.split(' ').nth(1).is_some(),
-            HttpSender::Client => line.ends_with(" HTTP/1.1") || line.ends_with(" HTTP/1.0"),
+    fn parse_head(&mut self, from: HttpSender, head: &[u8]) -> Result<HttpParseState, HttpError> {
+        let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
+        let parsed = match from {
+            HttpSender::Server => {
+                let mut response = httparse::Response::new(&mut headers);
+                let parsed = response.parse(head);
+                self.status = response.code.unwrap_or(0);
+                parsed
+            }
+            HttpSender::Client => {
+                let mut request = httparse::Request::new(&mut headers);
+                let parsed = request.parse(head);
+                self.method = request.method.unwrap_or_default().to_owned();
+                self.target = request.path.unwrap_or_default().to_owned();
+                parsed
+            }
         };
-        if !is_http {
+        if !parsed.is_ok_and(|status| status.is_complete()) {
             return Err(HttpError::MalformedHead);
         }
-        line.clone_into(&mut self.line);
 
         let (mut length, mut chunked) = (None, false);
-        for line in lines {
-            let Some((name, value)) = line.split_once(':') else {
-                return Err(HttpError::MalformedHead);
-            };
-            let value = value.trim_ascii();
-            match name.to_ascii_lowercase().as_str() {
+        for header in headers.iter().take_while(|header| !header.name.is_empty()) {
+            let value = &*String::from_utf8_lossy(header.value);
+            match header.name.to_ascii_lowercase().as_str() {
                 "content-length" => {
                     length = Some(value.parse().map_err(|_| HttpError::MalformedHead)?);
                 }
@@ -220,10 +225,11 @@ impl HttpMessage {
             return if self.body.is_empty() { Err(HttpError::MalformedChunk) } else { Ok(rest) };
         }
 
-        // Chunk extensions follow a `;` and are ignored.
-        let digits = line.split(|byte| *byte == b';').next().unwrap_or(&[]).trim_ascii();
-        let digits = std::str::from_utf8(digits).map_err(|_| HttpError::MalformedChunk)?;
-        let size = u64::from_str_radix(digits, 16).map_err(|_| HttpError::MalformedChunk)?;
+        let Ok(httparse::Status::Complete((_, size))) =
+            httparse::parse_chunk_size(&[line, b"\r\n"].concat())
+        else {
+            return Err(HttpError::MalformedChunk);
+        };
         let size = usize::try_from(size).map_err(|_| HttpError::BodyTooLarge)?;
         self.state = if size == 0 { HttpParseState::Trailer } else { HttpParseState::Chunk(size) };
         Ok(rest)
@@ -242,6 +248,7 @@ impl HttpMessage {
 }
 
 const HEAD_BYTES_MAX: usize = 16 << 10;
+const HEADERS_MAX: usize = 128;
 const CHUNK_LINE_BYTES_MAX: usize = 1 << 10;
 
 #[cfg(test)]
@@ -258,7 +265,7 @@ mod tests {
                 }
             }
             message.close()?;
-            Ok((message.status(), String::from_utf8(message.body().to_vec()).unwrap()))
+            Ok((message.status, String::from_utf8(message.body().to_vec()).unwrap()))
         };
         let whole = all(text.len());
         for step in 1..text.len() {

@@ -24,9 +24,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 use strobe_log_pipeline::deploy::PROCESSED_BATCH_MARK;
 use strobe_wire::back_off::BackOff;
-use strobe_wire::link::{
-    Alpn, CloseReason, ConnId, DialMode, LinkEvent, QuicLink, ReceiveProgress, StreamId,
-};
+use strobe_wire::link::{Alpn, ConnId, DialMode, LinkEvent, QuicLink, ReceiveProgress, StreamId};
 use strobe_wire::message::{
     ApiRequest, ApiResponse, ControlMessage, IncomingMessage, MessageReader, encode,
 };
@@ -62,7 +60,6 @@ pub struct LogRoute {
 
 /// The state of log delivery.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub struct LogUplinkStatus {
     /// Whether a broker accepts logs now.
     pub is_streaming: bool,
@@ -146,14 +143,9 @@ impl LogUplink {
                     self.fail(now, link, why);
                 }
             }
-            LinkEvent::Closed { conn, ref why } if Some(conn) == self.conn() => match why {
-                CloseReason::Peer(said) if said == OLD_BROKER_REASON => {
-                    self.fail(now, link, OLD_BROKER.to_owned());
-                    // An upgrade restarts the broker, which leads to a new route at once.
-                    self.state = LogUplinkState::Waiting { until: now + OLD_BROKER_WAIT };
-                }
-                _ => self.fail(now, link, why.to_string()),
-            },
+            LinkEvent::Closed { conn, ref why } if Some(conn) == self.conn() => {
+                self.fail(now, link, why.to_string());
+            }
             _ => {}
         }
     }
@@ -372,11 +364,6 @@ const STREAM_PATH: &str = "/logs/stream/v1";
 const STORED: u16 = 200;
 const REFUSED: u16 = 400;
 const UNEXPECTED: &str = "the broker sent an unexpected message";
-/// With these words a broker without logs closes the connection.
-const OLD_BROKER_REASON: &str = "this message is not valid on this kind of connection";
-const OLD_BROKER: &str = "the broker is too old to store logs; upgrade it. Until then, lines wait \
-                          in their files and in the journal";
-const OLD_BROKER_WAIT: Duration = Duration::from_secs(300);
 const REASON_CHARS_MAX: usize = 400;
 const BACK_OFF_MIN: Duration = Duration::from_millis(250);
 const BACK_OFF_MAX: Duration = Duration::from_secs(8);

@@ -42,9 +42,6 @@ use strobe_wire::schema::Schema;
 use top::TopSources;
 use trigger::TriggerPolicy;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_recorder::*;
-
 /// The part of the recorder that samples, on a thread of its own.
 #[derive(Debug)]
 pub struct FlightRecorder {

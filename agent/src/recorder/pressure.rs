@@ -12,9 +12,6 @@ use std::io::Write;
 use std::os::fd::AsFd;
 use std::path::Path;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_recorder_pressure::*;
-
 /// Watches of the three resources, as far as the kernel allows.
 #[derive(Debug, Default)]
 pub struct PressureWatches([Option<File>; 3]);

@@ -12,9 +12,6 @@
 
 use std::time::Duration;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_recorder_throttle::*;
-
 /// The recorder's CPU budget. Call [`Self::step_ns`] after each sample, and [`Self::judge`] whenever
 /// [`Self::is_due`].
 #[derive(Debug)]

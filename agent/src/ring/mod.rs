@@ -43,9 +43,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use strobe_wire::limits::FRAME_BYTES_MAX;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_ring::*;
-
 /// A new ring's two ends.
 #[derive(Debug)]
 pub struct FrameRing {

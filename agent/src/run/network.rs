@@ -333,14 +333,7 @@ impl NetworkDriver {
                         host: self.parts.state.host,
                     };
                     let request = CertificateRequest::load_or_create(&self.parts.state.dir)?;
-                    EnrolmentClient::begin_with(
-                        now,
-                        &mut self.link,
-                        remote,
-                        *token,
-                        subject,
-                        request,
-                    )
+                    EnrolmentClient::begin(now, &mut self.link, remote, *token, subject, request)
                 })
                 .map(|enrol| {
                     *attempt = Some(Box::new(enrol));

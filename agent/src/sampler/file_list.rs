@@ -5,7 +5,6 @@ use crate::kernel::open_file::FileShape;
 
 /// A file of /proc that the sampler keeps open.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct FileDescription {
     /// Its path below /proc.
     pub path: &'static str,

@@ -44,9 +44,6 @@ mod tests;
 use calibration::ScoreCalibration;
 use tail::TailEstimate;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_score::*;
-
 /// Scores one column.
 #[derive(Clone, Debug)]
 pub struct AnomalyScorer {

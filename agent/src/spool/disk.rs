@@ -66,13 +66,14 @@ impl SpoolFiles {
         for _ in 0..REPAIRS_MAX {
             // Opening scans every record anyway, which also finds the last acknowledged position.
             let (mut frames, mut mark) = (0_u64, JournalPosition::default());
-            let opened = Journal::recover_within(&config.dir, BOUNDS, &mut |_, record| {
-                match SpoolRecord::parse(&decrypted(&config.dir, record)) {
+            let opened =
+                Journal::recover(&config.dir, BOUNDS, &mut |_, record| match SpoolRecord::parse(
+                    &decrypted(&config.dir, record),
+                ) {
                     SpoolRecord::Frame(..) | SpoolRecord::Delta(_) => frames += 1,
                     SpoolRecord::Mark(found) => mark = mark.max(found),
                     SpoolRecord::Schema(..) | SpoolRecord::Other => {}
-                }
-            });
+                });
             let RecoveredJournal { journal, damage } = match opened {
                 Ok(opened) => opened,
                 Err(why) => {

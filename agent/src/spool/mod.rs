@@ -55,9 +55,6 @@ use std::time::{Duration, Instant};
 use strobe_wire::frame::{self, FrameHeader};
 use strobe_wire::ids::{BootId, HostId, SchemaId};
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_spool::*;
-
 /// Frames that wait on the disk, and in memory, until a broker takes them.
 #[derive(Debug)]
 pub struct Spool {

@@ -327,7 +327,7 @@ fn full_is_thinned_then_dropped_and_every_number_is_accounted_for() {
 fn map(dir: &std::path::Path) -> Vec<(u64, Range<u64>, (u128, u64))> {
     let bounds = ScanBounds { record_bytes_max: 256 << 10, read_bytes: 64 << 10 };
     let RecoveredJournal { journal, damage } =
-        Journal::recover_within(dir, bounds, &mut |_, _| ()).unwrap();
+        Journal::recover(dir, bounds, &mut |_, _| ()).unwrap();
     assert_eq!(damage, []);
     let mut found = Vec::new();
     let visit = &mut |at: JournalPosition, record: &[u8]| {

@@ -61,13 +61,7 @@ impl Uplink {
         if self.batches.interval.is_none() {
             return;
         }
-        if !self.frames.announce_batches(&mut self.batches.encoded) {
-            self.complaint = Some(
-                "the broker is too old for agent.send_interval: sending every sample at once"
-                    .to_owned(),
-            );
-            return;
-        }
+        self.frames.announce_batches(&mut self.batches.encoded);
         self.batches.due = Some(now);
     }
 
@@ -117,7 +111,7 @@ impl Uplink {
             };
             if mark_schema_sent(&mut self.schemas_sent, id) {
                 self.frames.end_batch(&mut batches.encoded);
-                batches.encoded.extend_from_slice(&self.frames.schema_message(message));
+                batches.encoded.extend_from_slice(&message);
             }
         }
         self.frames.put_batched(bytes, &mut batches.encoded);

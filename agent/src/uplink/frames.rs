@@ -97,7 +97,7 @@ impl Uplink {
                     self.frames.put(&spool::no_schema(&header), &mut chunk);
                     continue;
                 };
-                chunk.extend_from_slice(&self.frames.schema_message(message));
+                chunk.extend_from_slice(&message);
                 mark_schema_sent(&mut self.schemas_sent, header.schema);
             }
 

@@ -57,7 +57,6 @@ impl Uplink {
     }
 
     /// Returns the connection on which a broker has accepted this host's session.
-    #[doc(hidden)]
     #[must_use]
     pub fn session(&self) -> Option<ConnId> {
         self.conn().filter(|_| matches!(self.state, UplinkState::Streaming { .. }))

@@ -152,7 +152,7 @@ impl SpoolReplay {
                     self.failures = 0;
                 }
                 self.chunks.push_back(encode(&ControlMessage::Replay));
-                self.frames = link.frame_writer(conn);
+                self.frames = FrameWriter::default();
                 *self.stream.insert(stream)
             }
         };
@@ -178,7 +178,7 @@ impl SpoolReplay {
                 SpooledItem::Schema(id, message) => {
                     // Every file has two copies of its schemas, and the broker needs only one.
                     if mark_schema_sent(&mut self.schemas, id) {
-                        self.chunks.push_back(self.frames.schema_message(message));
+                        self.chunks.push_back(message);
                     }
                     continue;
                 }
@@ -190,7 +190,7 @@ impl SpoolReplay {
             {
                 // The row is in memory, or the schema's record before it on disk is damaged.
                 match spool.schema(id).or_else(|| table.message(id)) {
-                    Some(message) => self.chunks.push_back(self.frames.schema_message(message)),
+                    Some(message) => self.chunks.push_back(message),
                     None => {
                         self.sent.push_back(ReplayedFrame { mark, bytes: None });
                         continue;

@@ -200,7 +200,10 @@ impl AuditService {
     fn search_at(&self, broker: u64, search: &AuditSearch) -> Result<AuditPage, String> {
         let (body, start) = (serde_json::to_vec(search).unwrap_or_default(), monotonic());
         let is_wanted = || elapsed_ms(start) < PEER_WAIT_MS;
-        let answer = self.peers.ask_while(broker, AUDIT_PATH, body, is_wanted)?;
+        let answer = self
+            .peers
+            .ask_while(broker, AUDIT_PATH, body, is_wanted)
+            .map_err(|why| why.to_string())?;
         serde_json::from_slice(&answer).map_err(|why| why.to_string())
     }
 

@@ -63,7 +63,7 @@ pub(crate) fn presented_key(authorization: &str) -> Option<Cow<'_, str>> {
 
 /// Makes a key of random bytes.
 pub(crate) fn key_text(random: [u8; KEY_BYTES]) -> String {
-    KEY_PREFIX.to_owned() + &random.map(|byte| format!("{byte:02x}")).concat()
+    KEY_PREFIX.to_owned() + &data_encoding::HEXLOWER.encode(&random)
 }
 
 /// Returns what is kept of a key. A fast hash will do, since nobody can guess 256 random bits.

@@ -7,7 +7,6 @@ use std::sync::LazyLock;
 use strobe_wire::message::RequestOrigin;
 
 /// Returns a number that is the same for all requests with one key or session, or else from one address.
-#[doc(hidden)]
 #[must_use]
 pub fn share_of(origin: &RequestOrigin) -> u64 {
     static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);

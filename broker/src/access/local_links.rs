@@ -10,6 +10,7 @@
 use super::credentials::key_hash;
 use crate::http::account::{AccountGrant, AccountRecord, AccountRole};
 use crate::http::proof::{AccountProof, ProvenAccount};
+use data_encoding::HEXLOWER;
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -35,7 +36,7 @@ struct IssuedSecret {
 impl LocalLinks {
     /// Returns the token of a new link.
     pub(super) fn issue(&mut self, random: [u8; 32], now_ms: i64) -> String {
-        self.links.add(hex(random), now_ms + LINK_LIFETIME_MS)
+        self.links.add(HEXLOWER.encode(&random), now_ms + LINK_LIFETIME_MS)
     }
 
     /// Uses a link up. Returns the credential, unless the token is unknown or has expired.
@@ -44,7 +45,7 @@ impl LocalLinks {
             return None;
         }
         self.links.remove(token);
-        let credential = format!("{CREDENTIAL_PREFIX}{}", hex(random));
+        let credential = format!("{CREDENTIAL_PREFIX}{}", HEXLOWER.encode(&random));
         Some(self.credentials.add(credential, now_ms + CREDENTIAL_LIFETIME_MS))
     }
 
@@ -95,10 +96,6 @@ pub(super) fn accepts_links(origin: &RequestOrigin) -> bool {
 fn presented_credential(origin: &RequestOrigin) -> Option<&str> {
     let bearer = origin.authorization.strip_prefix("Bearer ")?;
     bearer.starts_with(CREDENTIAL_PREFIX).then_some(bearer)
-}
-
-fn hex(random: [u8; 32]) -> String {
-    random.map(|byte| format!("{byte:02x}")).concat()
 }
 
 /// What the audit log calls such a browser.

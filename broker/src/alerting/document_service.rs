@@ -19,7 +19,6 @@ use std::sync::{Arc, Mutex};
 use strobe_cluster::kinds::{documents, versions};
 use strobe_cluster::{CommandRefusal, ProposalOutcome};
 use strobe_rules::default_rules::RuleAdjustment;
-use strobe_rules::rule_file::RuleFile;
 use strobe_wire::settings::Settings;
 
 /// Keeps this broker's copy of alerting's configuration, and has changes of it agreed.
@@ -158,34 +157,6 @@ impl DocumentService {
         *lock(&self.refused_objects) = sentences;
     }
 
-    /// Fails unless every member supports rules over logs. From then on, one that is merely down is no obstacle.
-    pub(crate) fn admit_log_rules(&self) -> Result<(), ServiceError> {
-        self.peers.check_log_rule_support()?;
-        self.change(|table, _| {
-            table.mark_log_rules();
-            Ok(())
-        })
-    }
-
-    /// The same for [`documents::ALERT_FORMS`].
-    pub(crate) fn admit_alert_forms(&self) -> Result<(), ServiceError> {
-        self.change(|table, _| self.mark_alert_forms(table))
-    }
-
-    /// The same for [`documents::RULE_EPISODES`].
-    pub(crate) fn admit_rule_episodes(&self) -> Result<(), ServiceError> {
-        self.check_episode_support()?;
-        self.change(|table, _| {
-            table.mark_rule_episodes();
-            Ok(())
-        })
-    }
-
-    /// Only checks, for use within another change.
-    pub(crate) fn check_episode_support(&self) -> Result<(), ServiceError> {
-        self.peers.check_episode_support()
-    }
-
     /// Replaces the changes to one default rule by what `edit` makes of them.
     pub(crate) fn adjust_rule(
         &self,
@@ -198,7 +169,7 @@ impl DocumentService {
             edit(all.0.entry(name.to_owned()).or_default())?;
             all.0.retain(|_, adjustment| *adjustment != RuleAdjustment::default());
             table.set_adjustments(all, &stamp(None, author));
-            self.mark_alert_forms(table)
+            Ok(())
         })
     }
 
@@ -227,9 +198,6 @@ impl DocumentService {
         self.change(|table, _| {
             let files = edit(table.added_channels().map(|stored| stored.content).as_ref())?;
             files.as_ref().map(RoutingFiles::check).transpose().map_err(ServiceError::invalid)?;
-            if files.is_some() && table.routing().is_some() {
-                self.mark_alert_forms(table)?;
-            }
             table.set_added_channels(files, &stamp(None, author));
             Ok(())
         })
@@ -253,19 +221,7 @@ impl DocumentService {
             table.publish(&files, &stamp(Some(me.max(1)), author), scope);
             let mut lines = files::unmatched_patterns(settings);
             if table.is_changed() {
-                let findings = files.check().map_err(ServiceError::invalid)?;
-                if findings.needs_log_support {
-                    self.peers.check_log_rule_support()?;
-                    table.mark_log_rules();
-                }
-                if findings.needs_form_support {
-                    self.mark_alert_forms(table)?;
-                }
-                if findings.needs_episode_support {
-                    self.check_episode_support()?;
-                    table.mark_rule_episodes();
-                }
-                lines.extend(findings.warnings);
+                lines.extend(files.check().map_err(ServiceError::invalid)?);
             }
             lines.insert(0, describe(&files, table.is_changed()));
             Ok(lines)
@@ -287,28 +243,16 @@ impl DocumentService {
         outcome
     }
 
-    /// Fails if a version of the fleet's configuration names files that this broker cannot load, or has keys
-    /// that an older member cannot read.
+    /// Fails if a version of the fleet's configuration names files that this broker cannot load.
     pub(crate) fn check_fleet_settings(&self, settings: &Settings) -> Result<(), ServiceError> {
         self.peers.check_support()?;
         let settings = AlertSettings::of(settings).map_err(ServiceError::invalid)?;
-        let own_rules = RuleFile::parse("rules_text", settings.rules_text.as_bytes());
-        let mut needs_log_support = own_rules.as_ref().is_ok_and(RuleFile::needs_log_support);
-        let mut needs_episode_support =
-            own_rules.as_ref().is_ok_and(RuleFile::needs_episode_support);
-        if own_rules.is_ok_and(|file| file.needs_form_support()) {
-            self.admit_alert_forms()?;
-        }
         if !settings.has_same_paths(&self.current().settings) {
-            let findings = LocalFiles::read(&settings).and_then(|files| files.check());
-            let findings = findings.map_err(ServiceError::invalid)?;
-            needs_log_support |= findings.needs_log_support;
-            needs_episode_support |= findings.needs_episode_support;
+            LocalFiles::read(&settings)
+                .and_then(|files| files.check())
+                .map_err(ServiceError::invalid)?;
         }
-        if needs_episode_support {
-            self.admit_rule_episodes()?;
-        }
-        if needs_log_support { self.admit_log_rules() } else { Ok(()) }
+        Ok(())
     }
 
     /// Returns the agreed rule files and routing, as the audit log compares them.
@@ -334,12 +278,6 @@ impl DocumentService {
         problems.into_iter().flatten().chain(lock(&self.refused_objects).clone()).collect()
     }
 
-    fn mark_alert_forms(&self, table: &mut DocumentTable) -> Result<(), ServiceError> {
-        self.peers.check_form_support()?;
-        table.mark_alert_forms();
-        Ok(())
-    }
-
     /// Says which added channels do not work beside the file. It logs that too, because nobody reads the report of a
     /// reload at startup or on SIGHUP.
     fn added_channel_warnings(&self) -> Vec<String> {
@@ -349,12 +287,7 @@ impl DocumentService {
             return Vec::new();
         };
 
-        // The file is not refused for this, since older brokers accept it.
-        let unsupported = self
-            .admit_alert_forms()
-            .err()
-            .map(|why| format!("an older leader would not notify the added channels: {why}"));
-        let warnings = routing.conflicts.iter().cloned().chain(unsupported);
+        let warnings = routing.conflicts.iter().cloned();
         warnings.inspect(|warning| log::warn!("{warning}")).collect()
     }
 

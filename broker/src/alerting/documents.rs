@@ -5,13 +5,12 @@
 //!  routing                        alertmanager.yml with its templates, as JSON
 //!  channels                       the added channels, as a routing. Until there is a file, they are under `routing`
 //!  default-rules                  the changes to the default rules, as JSON
-//!  alert-forms                    present once something is stored that version 0.1.1 would not apply
 //!  prometheus                     `global` and `alerting` of prometheus.yml, as JSON
 //!  seen/KIND/B                    a digest of the files that broker B has last read
-//!  log-rules                      present once a rule over logs has been stored
-//!  rule-episodes                  the same for `ends_when` and the keys that came with it
 //!  restored                       present from a restore until sending is resumed
 //! ```
+//!
+//! Up to version 0.1.3, brokers also wrote `alert-forms`, `log-rules` and `rule-episodes`, which nothing reads.
 //!
 //! The last change wins. The digests tell a change from a mere restart, so a broker that comes back with its
 //! old files does not undo what was loaded or applied meanwhile.
@@ -127,7 +126,7 @@ impl DocumentTable {
         self.keep_added_channels();
     }
 
-    /// Without a file, they stay where older brokers find them.
+    /// Without a file, they stay under `routing`.
     pub(crate) fn set_added_channels(
         &mut self,
         files: Option<RoutingFiles>,
@@ -144,16 +143,6 @@ impl DocumentTable {
         self.store(ADJUSTMENTS, Some(adjustments).filter(|all| !all.0.is_empty()), stamp);
     }
 
-    /// Records that all members have been seen to support [`documents::ALERT_FORMS`].
-    pub(crate) fn mark_alert_forms(&mut self) {
-        self.set(documents::ALERT_FORMS_KEY, Some(Vec::new()));
-    }
-
-    /// Records that all members have been seen to support [`documents::RULE_EPISODES`].
-    pub(crate) fn mark_rule_episodes(&mut self) {
-        self.set(documents::RULE_EPISODES_KEY, Some(Vec::new()));
-    }
-
     /// Moves the added channels out of the way of a file that is about to be stored.
     fn keep_added_channels(&mut self) {
         if self.changes.contains_key(ROUTING)
@@ -165,11 +154,6 @@ impl DocumentTable {
 
     pub(crate) fn set_restored(&mut self, is_restored: bool) {
         self.set(RESTORED, is_restored.then(Vec::new));
-    }
-
-    /// Records that all members have been seen to support rules over logs.
-    pub(crate) fn mark_log_rules(&mut self) {
-        self.set(documents::LOG_RULES_KEY, Some(Vec::new()));
     }
 
     /// Replaces the documents that came from files by those of the broker in `stamp`.
@@ -336,18 +320,6 @@ mod tests {
         assert_eq!(publish(1, "ab", All), "ab");
         assert_eq!(publish(1, "a", Changed), "a");
         assert_eq!(publish(1, "", Changed), "", "the flag is gone");
-    }
-
-    #[test]
-    fn log_rules_are_a_feature_that_members_report_and_that_a_mark_puts_in_use() {
-        let mut state = AgreedState::default();
-        assert!(strobe_cluster::kinds::feature_names().contains(documents::LOG_RULES.name()));
-        assert!(!documents::LOG_RULES.is_in_use(&state));
-
-        let mut table = DocumentTable::of(&state);
-        table.mark_log_rules();
-        assert!(table.into_commands().iter().all(|part| state.run(part).is_ok()));
-        assert!(documents::LOG_RULES.is_in_use(&state));
     }
 
     #[test]

@@ -80,17 +80,7 @@ pub fn check_prometheus_config(path: &Path) -> Result<Vec<String>, String> {
     );
     let settings =
         AlertSettings { prometheus_config: Some(path), dialect, ..AlertSettings::default() };
-    Ok([own, unmatched_patterns(&settings), LocalFiles::read(&settings)?.check()?.warnings]
-        .concat())
-}
-
-/// What parsing a broker's files has found.
-#[derive(Default)]
-pub(crate) struct FileFindings {
-    pub(crate) warnings: Vec<String>,
-    pub(crate) needs_log_support: bool,
-    pub(crate) needs_form_support: bool,
-    pub(crate) needs_episode_support: bool,
+    Ok([own, unmatched_patterns(&settings), LocalFiles::read(&settings)?.check()?].concat())
 }
 
 /// The rule files that a broker's settings match.
@@ -139,20 +129,17 @@ impl LocalFiles {
     }
 
     /// Parses every file.
-    pub(crate) fn check(&self) -> Result<FileFindings, String> {
-        let mut findings = FileFindings::default();
+    pub(crate) fn check(&self) -> Result<Vec<String>, String> {
+        let mut warnings = Vec::new();
         for NamedText { name, text } in &self.rules {
             let _release = HeapRelease::after_parsing(text);
             let file = RuleFile::parse(name, text.as_bytes()).map_err(|why| why.to_string())?;
-            findings.needs_log_support |= file.needs_log_support();
-            findings.needs_form_support |= file.needs_form_support();
-            findings.needs_episode_support |= file.needs_episode_support();
-            findings.warnings.extend(file.warnings);
+            warnings.extend(file.warnings);
         }
         if let Some(routing) = &self.routing {
-            findings.warnings.extend(routing.check()?);
+            warnings.extend(routing.check()?);
         }
-        Ok(findings)
+        Ok(warnings)
     }
 }
 
@@ -278,7 +265,7 @@ fn read_text(path: &Path) -> Result<NamedText, String> {
         return Err(fail(&too_large()));
     }
 
-    let text = text_file::decode(bytes).map_err(|why| fail(&why))?;
+    let text = text_file::decode(&bytes).map_err(|why| fail(&why))?;
     Ok(NamedText { name, text })
 }
 

@@ -11,9 +11,7 @@ use strobe_rules::log_rules::is_lokis;
 use strobe_rules::rule_file::FILE_BYTES_MAX;
 
 /// The folders in a directory that was not declared to be Loki's.
-#[doc(hidden)]
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct TenantFolders {
     /// The rule files of those that are tenants.
     pub files: Vec<PathBuf>,
@@ -53,7 +51,6 @@ impl TenantFolders {
 ///
 /// # Errors
 /// The pattern is malformed, or a folder cannot be read.
-#[doc(hidden)]
 pub fn loki_rule_paths(pattern: &str) -> Result<Vec<PathBuf>, String> {
     let path = Path::new(pattern);
     let mut files = Vec::new();

@@ -6,7 +6,6 @@
 
 use super::coordinator::AlertTime;
 use super::view::{PeerAlerting, PlaneView};
-use crate::cluster::feature_support::ProposalGate;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use strobe_rules::alert::ReportedAlert;
@@ -14,14 +13,6 @@ use strobe_rules::dispatch::{AlertDispatcher, AlertSilence};
 use strobe_rules::labels::{ALERT_NAME, LabelSet};
 use strobe_rules::notification::{DeliveryOutcome, Notification};
 use strobe_rules::routing::RoutingConfig;
-
-/// Why nobody does the alerting.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum OutageCause {
-    NoLeader,
-    /// This member runs a version without alerting.
-    OlderMember(u64),
-}
 
 /// Sends the messages about one outage.
 pub(crate) struct OutageReporter {
@@ -31,51 +22,32 @@ pub(crate) struct OutageReporter {
     ended_ms: Option<i64>,
 }
 
-impl OutageCause {
-    pub(crate) fn of(view: &PlaneView, gate: &ProposalGate) -> Option<Self> {
-        match gate {
-            // A broker that has left hears from no leader, and that is as it should be.
-            _ if view.has_left || view.is_standalone() => None,
-            _ if view.leader.is_none() => Some(Self::NoLeader),
-            ProposalGate::Older(id) => Some(Self::OlderMember(*id)),
-            _ => None,
-        }
-    }
+/// Whether the cluster has no leader, and so nobody does the alerting.
+pub(crate) fn lacks_leader(view: &PlaneView) -> bool {
+    // A broker that has left hears from no leader, and that is as it should be.
+    view.leader.is_none() && !view.has_left && !view.is_standalone()
+}
 
-    /// Whether it falls to broker `me` to tell of it, given the answers of the members that it reaches.
-    pub(crate) fn falls_to(self, me: u64, peers: &BTreeMap<u64, PeerAlerting>) -> bool {
-        // If a peer has a leader, only this broker is in trouble, and the leader's rules tell of that.
-        let is_local = self == Self::NoLeader && peers.values().any(|peer| peer.sees_leader);
-        // A peer that already reports goes on whatever its id, so that people are not told twice.
-        !is_local && peers.iter().all(|(id, peer)| me < *id && !peer.reports_outage)
-    }
+/// Whether it falls to broker `me` to report an outage, given the answers of the members that it reaches.
+pub(crate) fn is_reporter(me: u64, peers: &BTreeMap<u64, PeerAlerting>) -> bool {
+    // If a peer has a leader, only this broker is in trouble, and the leader's rules tell of that.
+    let is_local = peers.values().any(|peer| peer.sees_leader);
+    // A peer that already reports goes on whatever its id, so that people are not told twice.
+    !is_local && peers.iter().all(|(id, peer)| me < *id && !peer.reports_outage)
+}
 
-    /// Returns the alert by which broker `me` tells of it, with `labels` besides its own.
-    pub(crate) fn alert(self, me: u64, mut labels: LabelSet, external_url: &str) -> ReportedAlert {
-        let (name, summary, action) = match self {
-            Self::NoLeader => (
-                "NoLeader",
-                format!(
-                    "Broker {me} cannot find a cluster leader. Without one, no rules are evaluated."
-                ),
-                "Run `strobe cluster doctor`, and bring a majority of the brokers back online.",
-            ),
-            Self::OlderMember(id) => (
-                "AlertingPaused",
-                format!(
-                    "No rules are evaluated, because broker {id} runs a version without alerting."
-                ),
-                "Upgrade that broker, or remove it from the cluster.",
-            ),
-        };
-        labels.set(ALERT_NAME, name);
-        labels.set("severity", "critical");
+/// Returns the alert by which broker `me` reports an outage, with `labels` besides its own.
+pub(crate) fn no_leader_alert(me: u64, mut labels: LabelSet, external_url: &str) -> ReportedAlert {
+    labels.set(ALERT_NAME, "NoLeader");
+    labels.set("severity", "critical");
 
-        let runbook = format!("{external_url}/#/alerts/runbook?name={name}");
-        let annotations = [("summary", &*summary), ("action", action), ("runbook_url", &runbook)];
-        let annotations = annotations.into_iter().collect();
-        ReportedAlert { labels, annotations, generator_url: runbook, ..ReportedAlert::default() }
-    }
+    let summary =
+        format!("Broker {me} cannot find a cluster leader. Without one, no rules are evaluated.");
+    let action = "Run `strobe cluster doctor`, and bring a majority of the brokers back online.";
+    let runbook = format!("{external_url}/#/alerts/runbook?name=NoLeader");
+    let annotations = [("summary", &*summary), ("action", action), ("runbook_url", &runbook)];
+    let annotations = annotations.into_iter().collect();
+    ReportedAlert { labels, annotations, generator_url: runbook, ..ReportedAlert::default() }
 }
 
 impl OutageReporter {
@@ -148,10 +120,10 @@ mod tests {
 
     #[test]
     fn one_of_the_brokers_that_reach_each_other_speaks() {
-        let falls_to_2 = |id, peer| OutageCause::NoLeader.falls_to(2, &[(id, peer)].into());
+        let falls_to_2 = |id, peer| is_reporter(2, &[(id, peer)].into());
         let quiet = PeerAlerting::default();
 
-        assert!(OutageCause::NoLeader.falls_to(2, &BTreeMap::new()));
+        assert!(is_reporter(2, &BTreeMap::new()));
         assert!(falls_to_2(3, quiet));
         assert!(!falls_to_2(1, quiet));
         assert!(!falls_to_2(3, PeerAlerting { reports_outage: true, ..quiet }));

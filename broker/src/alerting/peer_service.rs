@@ -11,7 +11,7 @@ use crate::system::threads::lock;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
-use strobe_cluster::kinds::{alerts, documents};
+use strobe_cluster::kinds::alerts;
 
 /// Asks the control plane and the other brokers on behalf of alerting.
 #[derive(Debug)]
@@ -41,21 +41,6 @@ impl AlertPeerService {
     /// Fails unless every member supports alerting.
     pub(crate) fn check_support(&self) -> Result<(), ServiceError> {
         self.gate.check(alerts::FEATURE)
-    }
-
-    /// Fails unless every member could evaluate rules over logs, since any of them may come to lead.
-    pub(crate) fn check_log_rule_support(&self) -> Result<(), ServiceError> {
-        self.gate.check(documents::LOG_RULES)
-    }
-
-    /// The same for what the alerting forms and commands store.
-    pub(crate) fn check_form_support(&self) -> Result<(), ServiceError> {
-        self.gate.check(documents::ALERT_FORMS)
-    }
-
-    /// The same for `ends_when` and the other rule keys that came with it.
-    pub(crate) fn check_episode_support(&self) -> Result<(), ServiceError> {
-        self.gate.check(documents::RULE_EPISODES)
     }
 
     pub(crate) fn has_questions(&self, view: &PlaneView) -> bool {

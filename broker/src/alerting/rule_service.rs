@@ -159,15 +159,6 @@ impl RuleService {
             return Err(ServiceError::invalid(why));
         }
         self.check_patterns(&file)?;
-        if file.parsed.needs_log_support() {
-            self.documents.admit_log_rules()?;
-        }
-        if file.parsed.needs_form_support() {
-            self.documents.admit_alert_forms()?;
-        }
-        if file.parsed.needs_episode_support() {
-            self.documents.admit_rule_episodes()?;
-        }
         *lock(&self.checked) = Arc::downgrade(&file);
 
         // The same text may come twice, from a client that has not heard the first answer.
@@ -191,21 +182,12 @@ impl RuleService {
         edit: impl Fn(Option<&str>) -> Result<Option<String>, ServiceError>,
     ) -> Result<(), ServiceError> {
         check_name(name)?;
-        self.documents.admit_log_rules()?;
-        let mut needs_episode_support = false;
         self.documents.edit_rule_file(name, author, |old| {
             let text = edit(old)?;
             let parsed = text.as_ref().map(|text| RuleFile::parse(name, text.as_bytes()));
-            let parsed = parsed.transpose().map_err(ServiceError::invalid)?;
-            needs_episode_support = parsed.is_some_and(|file| file.needs_episode_support());
-            if needs_episode_support {
-                self.documents.check_episode_support()?;
-            }
+            parsed.transpose().map_err(ServiceError::invalid)?;
             Ok(text)
-        })?;
-
-        // This keeps older brokers from joining. It cannot be part of the change above.
-        if needs_episode_support { self.documents.admit_rule_episodes() } else { Ok(()) }
+        })
     }
 
     pub(crate) fn remove(&self, name: &str, author: &str) -> Result<(), ServiceError> {

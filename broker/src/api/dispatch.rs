@@ -281,7 +281,14 @@ pub(super) fn find_route(
 }
 
 pub(super) fn no_such_path(path: &str) -> ApiResponse {
-    routing_error(path, 404, "not_found", &format!("{path} is not a path of this API"))
+    let why = format!("{path} is not a path of this API");
+    if !path.starts_with("/api/strobe/") {
+        return routing_error(path, 404, "not_found", &why);
+    }
+
+    // Strobe's commands tell this from an object that does not exist.
+    let body = serde_json::json!({"status": "error", "errorType": "not_found", "error": why, "is_unknown_route": true});
+    ApiResponse { status: 404, ..response::json(&body) }
 }
 
 fn routing_error(path: &str, status: u16, kind: &str, why: &str) -> ApiResponse {

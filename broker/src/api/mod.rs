@@ -22,30 +22,21 @@ mod permission;
 pub(crate) mod services;
 mod standalone;
 
-#[doc(hidden)]
 pub use crate::access::fair_share::share_of;
 pub use crate::access::routes::sign_in::is_sign_in_path;
-#[expect(deprecated, reason = "released functions stay at their paths")]
-pub use crate::deprecated::api::{bursts, history};
 pub use crate::hosts::routes::history::PATH as HISTORY;
 pub use crate::http::form::FormParams;
-#[doc(hidden)]
 pub use crate::http::log_paths::{
     CATEGORIZE_PARAM, LOKI_TAIL_PATH, LogRequestKind, TENANT_PARAM, is_elasticsearch_path,
     is_loki_path,
 };
-#[doc(hidden)]
 pub use crate::http::query_paths::is_sample_query;
 pub use crate::http::requester::{Requester, RequesterRole};
-pub use crate::http::response::{ApiOutcome, written};
+pub use crate::http::response::ApiOutcome;
 pub use crate::http::time::{moment, moment_ms};
 pub use crate::metrics::routes::bursts::PATH as BURSTS;
-#[doc(hidden)]
 pub use crate::metrics::routes::write::{WRITTEN_HEADERS, is_sample_push};
 pub use standalone::{answer_bursts, answer_history, handle};
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_api::*;
 
 #[cfg(test)]
 mod role_tests;

@@ -389,7 +389,7 @@ fn remote_write_of_another_kind_is_refused() {
     let second = "application/x-protobuf;proto=io.prometheus.write.v2.Request";
     assert_eq!(status(&body, [second, "snappy"]), 415);
     assert_eq!(status(&body[..3], ["", "snappy"]), 400, "a torn body");
-    assert_eq!(written(Ok(())).status, 204);
+    assert_eq!(crate::http::response::no_content().status, 204);
     std::fs::remove_dir_all(dir).unwrap();
 }
 

@@ -82,7 +82,7 @@ impl<'a> StreamReader<'a> {
             limit: 1,
             direction: Direction::Backward,
         })?;
-        self.omissions.extend(response.warnings);
+        self.omissions.extend(response.warnings.into_iter().map(String::from));
 
         let mut rates = BTreeMap::new();
         let QueryData::Matrix(all) = response.data else { return Ok(rates) };

@@ -62,7 +62,7 @@ impl<'a> SeriesReader<'a> {
         while let Some(batch) = batches.pop() {
             match self.read(batch, metrics) {
                 Ok(hosts) => hosts.into_values().for_each(|series| ranking.add_host(series)),
-                Err(QueryError::Limit { .. }) if batch.len() > 1 => {
+                Err(QueryError::Limit { .. } | QueryError::Memory { .. }) if batch.len() > 1 => {
                     batches.extend(batch.chunks(batch.len().div_ceil(2)));
                 }
                 Err(QueryError::Timeout { .. } | QueryError::Abandoned) => {
@@ -90,7 +90,9 @@ impl<'a> SeriesReader<'a> {
         }
 
         match reason {
-            Some(QueryError::Limit { .. }) => self.omit(&failed, "too many series or samples"),
+            Some(QueryError::Limit { .. } | QueryError::Memory { .. }) => {
+                self.omit(&failed, "too many series or samples")
+            }
             Some(why) => self.omit(&failed, &why.to_string()),
             None => {}
         }

@@ -148,7 +148,7 @@ fn report(
     let (host_series, fleet_series) = call.services.queries.run_for(call, |query| {
         let mut reader = SeriesReader::new(query, grid);
         let rankings = (instance.map(|name| reader.rank_host(name)), reader.rank_fleet(instance));
-        warnings.extend(reader.omissions.into_iter().chain(query.engine.store().warnings()));
+        warnings.extend(reader.omissions.into_iter().chain(query.engine.store().warning_texts()));
         rankings
     });
 

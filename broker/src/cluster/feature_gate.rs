@@ -12,7 +12,6 @@ use std::sync::{Arc, Mutex};
 use std::time::Instant;
 use strobe_cluster::ProposalOutcome;
 use strobe_cluster::kinds::{self, ClusterFeature, EncodedCommand};
-use strobe_wire::message::is_previous;
 
 /// Says whether all brokers support a feature. Its methods may block while members are asked.
 #[derive(Debug)]
@@ -27,7 +26,6 @@ pub(crate) struct FeatureGate {
 #[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
 pub(crate) struct FeatureReport {
     /// The names of the features that the broker supports.
-    #[serde(default = "features_without_list")]
     features: BTreeSet<String>,
 }
 
@@ -54,11 +52,6 @@ impl FeatureGate {
         }
     }
 
-    /// Returns whether a member is known to lack `feature`. Without the agreed state, none is.
-    pub(crate) fn has_older_member(&self, feature: ClusterFeature) -> bool {
-        matches!(self.ask(feature), Ok(ProposalGate::Older(_)))
-    }
-
     fn ask(&self, feature: ClusterFeature) -> Result<ProposalGate, ServiceError> {
         let me = if self.plane.is_clustered() { self.plane.report()?.me } else { 0 };
         let view = match me {
@@ -67,19 +60,21 @@ impl FeatureGate {
         };
 
         // A member may have come up since the last probe or, before the first use, been downgraded.
-        let is_unproven = !view.is_in_use || feature.name() == kinds::WIDE_SERIES.name();
-        if self.gate(&view) != ProposalGate::Open || is_unproven && self.has_questions(&view) {
+        let is_unproven = !view.is_in_use && self.has_questions(&view);
+        if is_unproven || self.gate_for_change(&view) != ProposalGate::Open {
             self.probe();
         }
-        Ok(self.gate(&view))
+        Ok(self.gate_for_change(&view))
+    }
+
+    /// A member from before the last release would misread any change. What is in force goes on meanwhile.
+    fn gate_for_change(&self, view: &FeatureView) -> ProposalGate {
+        let outdated = lock(&self.support).outdated_member(view);
+        outdated.map_or_else(|| self.gate(view), ProposalGate::Older)
     }
 
     /// Decides from the last reports, without asking anybody.
     pub(crate) fn gate(&self, view: &FeatureView) -> ProposalGate {
-        // A broker that plays the previous release in a test proposes as little as the real one.
-        if is_previous() {
-            return ProposalGate::Older(view.me);
-        }
         let now_ms = i64::try_from(elapsed_ms(self.started_at)).unwrap_or(i64::MAX);
         lock(&self.support).gate(view, now_ms)
     }
@@ -92,10 +87,11 @@ impl FeatureGate {
     pub(crate) fn probe(&self) -> BTreeMap<u64, Vec<u8>> {
         let mut answers = BTreeMap::new();
         for (id, response) in self.peers.probe_all(PROBE_PATH) {
-            if let Some(features) = reported_features(response.status, &response.body) {
-                lock(&self.support).on_report(id, features);
-            }
-            if response.status == 200 {
+            // A broker may be too busy to answer.
+            if let (200, Ok(report)) =
+                (response.status, serde_json::from_slice::<FeatureReport>(&response.body))
+            {
+                lock(&self.support).on_report(id, report.features);
                 answers.insert(id, response.body);
             }
         }
@@ -109,36 +105,4 @@ impl FeatureReport {
     }
 }
 
-fn reported_features(status: u16, body: &[u8]) -> Option<BTreeSet<String>> {
-    match status {
-        200 => Some(serde_json::from_slice::<FeatureReport>(body).ok()?.features),
-        // The first release has no such route.
-        404 => Some(BTreeSet::new()),
-        // A broker of any version may be too busy.
-        _ => None,
-    }
-}
-
-/// Release a4b82a4 answers the probe, but sends no list.
-fn features_without_list() -> BTreeSet<String> {
-    [kinds::alerts::FEATURE, kinds::accounts::FEATURE].map(|it| it.name().to_owned()).into()
-}
-
 const JOINING: &str = "a broker is joining the cluster; try again in a moment";
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_answers_of_all_releases_are_understood() {
-        let features = |status, body: &str| {
-            reported_features(status, body.as_bytes()).map(|names| Vec::from_iter(names).join(" "))
-        };
-
-        assert_eq!(features(404, "").unwrap(), "");
-        assert_eq!(features(200, r#"{"sees_leader":true}"#).unwrap(), "accounts alerting");
-        assert_eq!(features(200, r#"{"features":["logs"]}"#).unwrap(), "logs");
-        assert_eq!(features(503, ""), None);
-    }
-}

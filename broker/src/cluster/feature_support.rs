@@ -94,6 +94,14 @@ impl MemberSupport {
         gate
     }
 
+    /// Returns a member that is known to be older than the last release.
+    pub(crate) fn outdated_member(&self, view: &FeatureView) -> Option<u64> {
+        view.others
+            .iter()
+            .copied()
+            .find(|id| self.features.get(id).is_some_and(strobe_cluster::kinds::is_outdated))
+    }
+
     fn supports(&self, broker: u64, view: &FeatureView) -> Option<bool> {
         Some(self.features.get(&broker)?.contains(view.feature))
     }
@@ -148,6 +156,16 @@ mod tests {
         support.on_report(3, names(&["alerting"]));
         assert_eq!(support.gate(&view, 20_000), ProposalGate::Open);
         assert!(!support.has_questions(&view));
+    }
+
+    #[test]
+    fn a_member_from_before_the_last_release_is_found() {
+        let mut support = MemberSupport::default();
+        support.on_report(2, names(&strobe_cluster::kinds::RELEASED_FEATURES));
+        assert_eq!(support.outdated_member(&view("alerting")), None);
+
+        support.on_report(3, names(&["alerting", "dashboards"]));
+        assert_eq!(support.outdated_member(&view("alerting")), Some(3));
     }
 
     #[test]

@@ -1,7 +1,4 @@
 //! What a broker may ask of a cluster before it joins: what would happen to its data there.
-//!
-//! The question is a request to join whose secret has a mark in front, and the answer is a refusal. So an earlier
-//! version refuses it as a wrong secret, and uses up no token.
 
 use serde::{Deserialize, Serialize};
 use strobe_cluster::AgreedState;
@@ -9,6 +6,7 @@ use strobe_cluster::kinds::copies::{CopyStage, CopyTable};
 use strobe_cluster::kinds::deletions::DeletionRecord;
 use strobe_cluster::kinds::versions;
 use strobe_wire::fleet_config::FleetConfig;
+use strobe_wire::message::ControlMessage;
 
 /// A member's answer, from its own replicated state. The field names are a format.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -32,6 +30,17 @@ pub(crate) struct DeletionTerm {
     pub(crate) selectors: Vec<String>,
     pub(crate) start_ms: i64,
     pub(crate) end_ms: i64,
+}
+
+/// A broker that has no terms, because it waits for a cluster too.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum WaitingSeed {
+    Empty,
+    /// It has the data of broker `id` of a former cluster.
+    Restored {
+        cluster: String,
+        id: u64,
+    },
 }
 
 impl JoinTerms {
@@ -68,25 +77,7 @@ impl JoinTerms {
         }
     }
 
-    pub(crate) fn to_refusal(&self) -> String {
-        serde_json::to_string(self).expect("it has no map")
-    }
-
-    /// Returns `None` for a real refusal.
-    pub(super) fn from_refusal(text: &str) -> Option<Self> {
-        serde_json::from_str(text).ok()
+    pub(crate) fn to_message(&self) -> ControlMessage {
+        ControlMessage::Terms { json: serde_json::to_string(self).expect("it has no map") }
     }
 }
-
-pub(super) fn question_for(secret: &[u8]) -> Vec<u8> {
-    [QUESTION_MARK, secret].concat()
-}
-
-/// Returns the token's secret, if this is a question and not a request to join.
-pub(crate) fn secret_in_question(secret: &[u8]) -> Option<&[u8]> {
-    secret.strip_prefix(QUESTION_MARK).filter(|rest| rest.len() == SECRET_BYTES)
-}
-
-/// It begins like a reusable token, which takes it to the thread that may read the replicated state.
-const QUESTION_MARK: &[u8] = b"reusable terms ";
-const SECRET_BYTES: usize = 32;

@@ -16,12 +16,13 @@ mod command_log;
 pub(crate) mod feature_gate;
 pub(crate) mod feature_support;
 pub(crate) mod host_record;
+pub(crate) mod join_request;
 pub(crate) mod join_terms;
-pub(crate) mod join_version;
 pub(crate) mod keys;
 pub(crate) mod links;
 mod peer_names;
 mod plane;
+pub(crate) mod released_join;
 mod report;
 pub(crate) mod run;
 pub(crate) mod secret;
@@ -47,9 +48,6 @@ pub(crate) use standing::{RESTORED_MEMBER_FILE, ROLLED_BACK_FILE, note_rollback}
 use sha2::{Digest, Sha256};
 use strobe_cluster::AgreedState;
 use strobe_cluster::kinds::versions::{self, ConfigVersion};
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_cluster::*;
 
 /// The versions of the configuration, as this broker knows them.
 #[derive(Clone, Debug)]

@@ -7,6 +7,7 @@
 //! | it has gone back in time, as the others may know, and no copy has the rest | the cluster records a loss |
 //! | it was restored, and the cluster waits for its data | that wait ends |
 
+use super::error::HoldingError;
 use super::service::CopyService;
 use crate::cluster::RESTORED_MEMBER_FILE;
 use crate::cluster::{ROLLED_BACK_FILE, note_rollback};
@@ -68,7 +69,7 @@ impl<'a> DiskCheck<'a> {
     }
 
     /// Ends the faults that no longer hold. What fails is tried again by the next call.
-    pub(super) fn settle(&mut self, runs: &mut RunHistory) -> Result<(), String> {
+    pub(super) fn settle(&mut self, runs: &mut RunHistory) -> Result<(), HoldingError> {
         let health = &self.service.parts.health;
         let is_current = [BrokerFault::Starting, BrokerFault::Outdated, BrokerFault::NoQuorum]
             .iter()
@@ -86,7 +87,7 @@ impl<'a> DiskCheck<'a> {
         if !has_doubt || self.orphaned_at.is_some_and(|at| elapsed_ms(at) < SPREAD_MS) {
             return Ok(());
         }
-        let view = self.service.refresh().map_err(|why| why.message)?;
+        let view = self.service.refresh().map_err(HoldingError::from)?;
         let own = view.own().cloned().unwrap_or_default();
         let with_history = || {
             own.copies.iter().copied().filter(|copy| copy.stage() > CopyStage::Partial).collect()
@@ -139,15 +140,15 @@ impl<'a> DiskCheck<'a> {
         true
     }
 
-    fn announce_restore(&mut self) -> Result<(), String> {
+    fn announce_restore(&mut self) -> Result<(), HoldingError> {
         let Some(former_id) = self.restored_as else { return Ok(()) };
 
         // A broker that has just joined has no table yet, or one from the middle of the log.
-        self.service.parts.plane.confirmed_read(|_| ()).map_err(|why| why.message)?;
+        self.service.parts.plane.confirmed_read(|_| ()).map_err(HoldingError::from)?;
         let is_own = |loss: &LostRange| loss.is_awaited && loss.origin == former_id;
         self.service
             .change(|table| table.losses.retain(|loss| !is_own(loss)))
-            .map_err(|why| why.message)?;
+            .map_err(HoldingError::from)?;
 
         strobe_journal::disk::remove_or_log(
             &self.service.parts.config.dir.join(RESTORED_MEMBER_FILE),
@@ -159,10 +160,10 @@ impl<'a> DiskCheck<'a> {
 }
 
 /// Unless what the disk lacks `is_covered` by a copy, it is lost, and nothing tells since when.
-fn end_rollback(service: &CopyService, me: u64, is_covered: bool) -> Result<(), String> {
+fn end_rollback(service: &CopyService, me: u64, is_covered: bool) -> Result<(), HoldingError> {
     if !is_covered {
         let loss = LostRange { origin: me, start_ms: None, end_ms: wall_ms(), is_awaited: false };
-        service.change(|table| table.add_loss(loss)).map_err(|why| why.message)?;
+        service.change(|table| table.add_loss(loss)).map_err(HoldingError::from)?;
         log::error!(
             "no copy has what this broker stored since the time of its disk; queries warn of that"
         );

@@ -1,5 +1,6 @@
 //! The copies of other brokers on this disk, in `copies/ID/`, and the space that they may take.
 
+use super::error::HoldingError;
 use super::service::CopyService;
 use crate::storage::state_dir::COPIES_DIR;
 use crate::system::threads::lock;
@@ -44,20 +45,18 @@ impl CopyHoldings {
 
 impl CopyService {
     /// Carries out an origin's request.
-    pub(super) fn write_copy(&self, body: &[u8]) -> Result<Vec<u8>, String> {
-        let request = CopyRequest::decode(body).map_err(|why| why.to_string())?;
+    pub(super) fn write_copy(&self, body: &[u8]) -> Result<Vec<u8>, HoldingError> {
+        let request = CopyRequest::decode(body)?;
         let id = request.copy();
         if !self.view().accepts(id) && !self.refresh().is_ok_and(|view| view.accepts(id)) {
-            return Err("the cluster has no such copy here".to_owned());
+            return Err(HoldingError::UnknownCopy);
         }
         if request.payload_bytes() > self.room_bytes() {
-            return Err(
-                "no room for copies: increase broker.copies_size_max or the disk size".to_owned()
-            );
+            return Err(HoldingError::NoRoom);
         }
 
         self.holdings.bytes.fetch_add(request.payload_bytes(), Ordering::Relaxed);
-        self.holdings.copy(id).answer(request).map_err(|why| why.to_string())
+        self.holdings.copy(id).answer(request).map_err(HoldingError::from)
     }
 
     /// Copies stop well before this broker's own ingest would.
@@ -91,7 +90,7 @@ impl CopyService {
     }
 
     /// Removes the copies that the table no longer names, and measures the rest.
-    pub(super) fn tidy_holdings(&self) -> Result<(), String> {
+    pub(super) fn tidy_holdings(&self) -> Result<(), HoldingError> {
         let holdings = &self.holdings;
         let mut ids = holdings.ids_on_disk();
         holdings
@@ -107,12 +106,12 @@ impl CopyService {
         }
 
         // After a start, this broker's own state may be older than its files.
-        let table = self.parts.plane.confirmed_read(CopyTable::of).map_err(|why| why.message)?;
+        let table = self.parts.plane.confirmed_read(CopyTable::of).map_err(HoldingError::from)?;
         for id in ids.into_iter().filter(|id| is_unnamed(&table, *id)) {
             let copy = holdings.copy(id);
             copy.freeze();
             fs::remove_dir_all(copy.dir())
-                .map_err(|why| format!("cannot remove {}: {why}", copy.dir().display()))?;
+                .map_err(|source| HoldingError::Removal { dir: copy.dir().to_owned(), source })?;
             lock(&holdings.copies).remove(&id);
         }
         Ok(())

@@ -46,7 +46,7 @@ impl CopyLink {
                     && elapsed_ms(asked_at) < timeout_ms
             };
             let reply = peers.ask_while(copy.holder, COPY_PATH, body, is_wanted);
-            reply.map_err(|why| ended.get_or_init(|| why).clone())
+            reply.map_err(|why| ended.get_or_init(|| why.to_string()).clone())
         };
 
         let session = MirrorSession::begin(&parts.config.dir, copy.id, session_id, transport);

@@ -9,6 +9,7 @@
 //! longer names. A broker with a Redis takes no part: both would answer for the same rollups.
 
 mod disk_check;
+mod error;
 mod holdings;
 pub(crate) mod keys;
 mod link;

@@ -1,5 +1,6 @@
 //! A hard-linked clone of a copy, opened as a second pair of stores. They get no maintenance, so no file expires.
 
+use super::error::HoldingError;
 use crate::parts::BrokerParts;
 use crate::settings::live::retune;
 use crate::system::clock::{wall_ms, wall_ns};
@@ -24,18 +25,17 @@ pub(super) struct UnlockedClone(pub(super) PathBuf);
 
 impl OpenedCopy {
     /// Replays both WALs, with this broker's settings.
-    pub(super) fn open(parts: &BrokerParts, dir: &Path) -> Result<Self, String> {
+    pub(super) fn open(parts: &BrokerParts, dir: &Path) -> Result<Self, HoldingError> {
         let keys = UnlockedClone::of(parts, dir)?;
 
         let mut config = StoreConfig::at(dir.join("store"));
         retune(&mut config, &parts.settings.hot());
-        let samples = OpenedStore::open(config, wall_ms()).map_err(|why| why.to_string())?;
+        let samples = OpenedStore::open(config, wall_ms())?;
         samples.store.expiry_limit().set_suspended(true);
 
         let config = LogStoreConfig::clone(parts.logs.snapshot().config());
         let now_ns = parts.logs.expiry_limit().clamp_ns(wall_ns());
-        let opened = strobe_log_store::open(&dir.join("logs"), config, now_ns)
-            .map_err(|why| why.to_string())?;
+        let opened = strobe_log_store::open(&dir.join("logs"), config, now_ns)?;
         let (logs, mut push_keys) = (opened.store, opened.writer.push_keys());
         push_keys.sort_unstable();
         drop((opened.writer, opened.maintenance));
@@ -49,11 +49,10 @@ impl OpenedCopy {
 }
 
 impl UnlockedClone {
-    pub(super) fn of(parts: &BrokerParts, dir: &Path) -> Result<Self, String> {
+    pub(super) fn of(parts: &BrokerParts, dir: &Path) -> Result<Self, HoldingError> {
         if DirectoryKeys::exist_in(dir) {
-            let own = DirectoryKeys::of(&parts.config.dir)
-                .ok_or("it is encrypted, and this broker has no key file")?;
-            own.unlock_other(dir).map_err(|why| why.to_string())?;
+            let own = DirectoryKeys::of(&parts.config.dir).ok_or(HoldingError::NoKeys)?;
+            own.unlock_other(dir)?;
         }
         Ok(Self(dir.to_owned()))
     }
@@ -66,14 +65,9 @@ impl Drop for UnlockedClone {
 }
 
 /// Hides the lines that were deleted after the origin had gone.
-pub(super) fn apply_deletions(parts: &BrokerParts, logs: &LogStore) -> Result<(), String> {
+pub(super) fn apply_deletions(parts: &BrokerParts, logs: &LogStore) -> Result<(), HoldingError> {
     let deletions = parts.logs.deletions().into_iter().map(|status| status.deletion).collect();
-    logs.catch_up(deletions).map(drop).map_err(|why| why.to_string())
-}
-
-/// Returns the first of a store's reports that is not about a torn record, which any crash can leave.
-pub(super) fn serious_damage(places: &[String]) -> Option<&String> {
-    places.iter().find(|place| !place.contains("torn: "))
+    logs.catch_up(deletions).map(drop).map_err(HoldingError::from)
 }
 
 /// Records that this broker's own store is about to have the copy's samples.

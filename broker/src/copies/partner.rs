@@ -294,7 +294,8 @@ impl<'a> PartnerKeeper<'a> {
             .service
             .parts
             .peers
-            .ask_while(holder, path, body, || elapsed_ms(asked_at) < 1000)?;
+            .ask_while(holder, path, body, || elapsed_ms(asked_at) < 1000)
+            .map_err(|why| why.to_string())?;
         serde_json::from_slice(&reply).map_err(|why| why.to_string())
     }
 

@@ -6,7 +6,7 @@
 //!
 //! Each step can be repeated after a crash. The copy keeps its data until the last step is replicated.
 
-use super::opened_copy::{OpenedCopy, mark_adopted, serious_damage};
+use super::opened_copy::{OpenedCopy, mark_adopted};
 use super::service::CopyService;
 use crate::metrics::writer::HandoverCommand;
 use crate::system::clock::wall_ms;
@@ -126,10 +126,11 @@ impl CopyService {
         copy.freeze();
         let dir = lasting_clone(copy)?;
         let OpenedCopy { mut samples, logs, push_keys, keys: _keys } =
-            OpenedCopy::open(&self.parts, &dir).map_err(AdoptionError::Service)?;
+            OpenedCopy::open(&self.parts, &dir)
+                .map_err(|why| AdoptionError::Service(why.to_string()))?;
 
         // Opening has repaired the clone, so a later attempt would not see the damage without its mark.
-        if let Some(damage) = serious_damage(&samples.recovery.damage) {
+        if let Some(damage) = &samples.recovery.serious_damage {
             log::error!("the copy of broker {} is damaged: {damage}", orphan.origin);
             mark_damaged(&dir)?;
         }
@@ -144,7 +145,7 @@ impl CopyService {
         // This comes last, because from here on the copy cannot answer for rollups.
         mark_adopted(copy)?;
         let adopt = HandoverCommand::Adopt(orphan.copy.id, samples.store.whole_from());
-        self.writes.hand_over(adopt).map_err(AdoptionError::Service)?;
+        self.writes.hand_over(adopt).map_err(|why| AdoptionError::Service(why.to_string()))?;
 
         let is_damaged = dir.join(DAMAGED_FILE).exists();
         Ok(if is_damaged { CopyCondition::Damaged } else { CopyCondition::Whole })

@@ -24,7 +24,6 @@ use std::time::Duration;
 use strobe_cluster::kinds::copies::{BrokerCopies, CopyStage, CopyTable, DataCopy, LostRange};
 use strobe_cluster::{CommandRefusal, ProposalOutcome};
 use strobe_copies::{StoreKind, WalEnds, WalPosition};
-use strobe_wire::message::is_previous;
 
 #[derive(Debug)]
 pub(crate) struct CopyService {
@@ -220,10 +219,6 @@ pub(super) fn wal_end(parts: &BrokerParts, store: StoreKind) -> WalPosition {
 /// Notes that this broker has created a cluster. The count is proposed only when a second broker has joined, since
 /// it would stop one of an older version.
 pub(crate) fn note_new_cluster(dir: &std::path::Path) -> std::io::Result<()> {
-    // A broker that plays the previous release in a test knows nothing of copies.
-    if is_previous() {
-        return Ok(());
-    }
     std::fs::File::create(dir.join(NEW_CLUSTER_FILE))?;
     strobe_journal::disk::sync_dir(dir)
 }

@@ -1,5 +1,6 @@
 //! Answers queries for a broker that is down or being recovered, from its copy.
 
+use super::error::HoldingError;
 use super::opened_copy::{OpenedCopy, UnlockedClone, apply_deletions, is_adopted};
 use super::service::{CopyService, new_id};
 use crate::http::response;
@@ -7,7 +8,8 @@ use crate::logs::forwarded_push::{decode_keys, encode_keys};
 use crate::logs::query_service::LogQueryCaller;
 use crate::metrics::query_service::QueryService;
 use crate::metrics::routes::peer_samples;
-use crate::peers::{COPY_LOG_QUERY_PATH, COPY_PUSH_KEYS_PATH, PageQuestion};
+use crate::peers::question::SampleQuestion;
+use crate::peers::{COPY_LOG_QUERY_PATH, COPY_PUSH_KEYS_PATH};
 use crate::storage::deleted_series::hide_in_copy;
 use crate::system::clock::{elapsed_ms, monotonic};
 use crate::system::threads::lock;
@@ -32,7 +34,7 @@ pub(super) struct StandIns(Mutex<BTreeMap<u64, StandInAttempt>>);
 struct StandInAttempt {
     ended_at: Instant,
     wanted_at: Instant,
-    outcome: Result<Arc<StandIn>, String>,
+    outcome: Result<Arc<StandIn>, Arc<HoldingError>>,
 }
 
 #[derive(Debug)]
@@ -69,7 +71,7 @@ impl CopyService {
                 continue;
             }
             let dir = self.clones_dir().join(format!("{:016x}", new_id()));
-            let outcome = self.open_stand_in(route.copy, &dir).map(Arc::new);
+            let outcome = self.open_stand_in(route.copy, &dir).map(Arc::new).map_err(Arc::new);
             match &outcome {
                 Ok(_) => log::info!("this broker answers for broker {origin} from its copy"),
                 Err(_) => remove_or_log(&dir, KEEPS_SPACE),
@@ -94,13 +96,14 @@ impl CopyService {
         caller: &CallerHandle,
     ) -> ApiResponse {
         let answer = || {
-            let (id, body) = request.body.split_first_chunk().ok_or("the request is too short")?;
+            let (id, body) = request.body.split_first_chunk().ok_or(HoldingError::ShortRequest)?;
             let attempt =
                 lock(&self.stand_ins.0).get(&u64::from_le_bytes(*id)).map(|it| it.outcome.clone());
             let stand_in = attempt
-                .transpose()?
+                .transpose()
+                .map_err(HoldingError::NotOpened)?
                 .filter(|it| it.is_current())
-                .ok_or("it is still being opened")?;
+                .ok_or(HoldingError::Opening)?;
             if request.path == COPY_PUSH_KEYS_PATH {
                 let mut keys = decode_keys(body);
                 keys.retain(|key| stand_in.push_keys.binary_search(key).is_ok());
@@ -109,17 +112,15 @@ impl CopyService {
             if request.path != COPY_LOG_QUERY_PATH {
                 let deletions = self.parts.plane.read(DeletionRecord::all);
                 deletions
-                    .and_then(|records| hide_in_copy(&records, stand_in.queries.local_store()))
-                    .map_err(|why| why.to_string())?;
+                    .and_then(|records| hide_in_copy(&records, stand_in.queries.local_store()))?;
 
                 // Samples and lines count once if they come from both the copy and its successor, but rollups are added up.
                 let reply = peer_samples::answer(&stand_in.queries, body, None, caller);
-                let is_rolled =
-                    |question: PageQuestion| matches!(question.wanted.depth, PageDepth::Rolled(_));
+                let is_rolled = |question| matches!(question, SampleQuestion::Page(page) if matches!(page.depth, PageDepth::Rolled(_)));
                 return match is_adopted(&stand_in.copy)
-                    && serde_json::from_slice(body).is_ok_and(is_rolled)
+                    && SampleQuestion::decode(body).is_ok_and(is_rolled)
                 {
-                    true => Err("its recovery is about to finish".to_owned()),
+                    true => Err(HoldingError::Recovering),
                     false => Ok(reply),
                 };
             }
@@ -135,19 +136,19 @@ impl CopyService {
             });
             Ok(response::bytes(200, reply))
         };
-        answer().unwrap_or_else(|why: String| response::bytes(503, why))
+        answer().unwrap_or_else(|why: HoldingError| response::bytes(503, why.to_string()))
     }
 
-    fn open_stand_in(&self, id: u64, dir: &Path) -> Result<StandIn, String> {
+    fn open_stand_in(&self, id: u64, dir: &Path) -> Result<StandIn, HoldingError> {
         let copy = self.holdings.copy(id);
-        let report = copy.link_to(dir).map_err(|why| why.to_string())?;
+        let report = copy.link_to(dir)?;
         if !report.is_whole {
-            return Err("some of its files are missing".to_owned());
+            return Err(HoldingError::FilesMissing);
         }
 
         let OpenedCopy { samples, logs, push_keys, keys } = OpenedCopy::open(&self.parts, dir)?;
         if let Some(path) = samples.store.unopened_segment() {
-            return Err(format!("{} cannot be read", path.display()));
+            return Err(HoldingError::Unreadable(path.to_owned()));
         }
         Ok(StandIn {
             queries: self.queries.for_store(samples.store),

@@ -22,7 +22,6 @@ pub struct DashboardFile {
 
 /// Why a text is not accepted as a dashboard. No message quotes the text, since viewers may see it.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum DashboardFileError {
     /// The file cannot be read or decoded.
     #[error("{0}")]
@@ -68,7 +67,10 @@ impl DashboardFile {
     }
 
     pub(super) fn decode(bytes: Vec<u8>) -> Result<Self, DashboardFileError> {
-        Self::parse(&text_file::decode(bytes).map_err(DashboardFileError::Unreadable)?)
+        Self::parse(
+            &text_file::decode(&bytes)
+                .map_err(|why| DashboardFileError::Unreadable(why.to_string()))?,
+        )
     }
 
     pub(super) fn parse(text: &str) -> Result<Self, DashboardFileError> {

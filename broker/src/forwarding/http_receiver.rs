@@ -163,7 +163,8 @@ impl HttpReceiver {
         };
 
         let mut connection = lock(&self.idle).pop();
-        let mut response = self.client.open(&request, &mut connection)?;
+        let mut response =
+            self.client.open(&request, &mut connection).map_err(|why| why.to_string())?;
         let mut text = Vec::new();
         // The status decides, even if the body is cut short.
         drop(response.body_mut().as_reader().take(REPLY_BYTES_MAX).read_to_end(&mut text));

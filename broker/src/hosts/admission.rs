@@ -7,8 +7,8 @@ use super::certificates::{EnrolmentRequest, claimant};
 use super::grant_service::GrantService;
 use super::host_service::HostService;
 use crate::cluster::join_hash;
-use crate::cluster::join_terms::{JoinTerms, secret_in_question};
-use crate::cluster::join_version::obstacle_to_joining;
+use crate::cluster::join_request::{JoiningBroker, obstacle_to_joining};
+use crate::cluster::join_terms::JoinTerms;
 use crate::cluster::secret::is_reusable;
 use crate::cluster::secret::join_token;
 use crate::http::error::ServiceError;
@@ -35,8 +35,11 @@ pub(crate) enum AdmissionRequest {
     Hello(Hello),
     Join {
         secret: Vec<u8>,
-        address: String,
-        disk: u64,
+        broker: JoiningBroker,
+    },
+    /// What joining would mean.
+    Terms {
+        secret: Vec<u8>,
     },
 }
 
@@ -48,8 +51,7 @@ pub(crate) enum AdmissionOrder {
     /// Go on with the join of a broker that has a single-use token.
     Redeem {
         secret: Vec<u8>,
-        address: String,
-        disk: u64,
+        broker: JoiningBroker,
     },
     /// Tell a broker its id.
     Joined(u64),
@@ -92,19 +94,17 @@ impl<'a> AdmissionRound<'a> {
                 self.enrol(&request).map(|()| AdmissionOrder::Sign(request))
             }
             AdmissionRequest::Hello(hello) => self.vet(hello).map(AdmissionOrder::Welcome),
-            AdmissionRequest::Join { secret, address, disk } => match secret_in_question(&secret) {
-                Some(secret) => self.terms(secret).map(AdmissionOrder::Terms),
-                None if is_reusable(&secret) => {
-                    self.join(&secret, &address, disk).map(AdmissionOrder::Joined)
+            AdmissionRequest::Terms { secret } => self.terms(&secret).map(AdmissionOrder::Terms),
+            AdmissionRequest::Join { secret, broker } if is_reusable(&secret) => {
+                self.join(&secret, &broker).map(AdmissionOrder::Joined)
+            }
+            AdmissionRequest::Join { secret, broker } => {
+                // Whoever lacks a valid token is told only that, when it is redeemed.
+                if self.terms(&secret).is_ok() {
+                    self.check_features(&broker)?;
                 }
-                None => {
-                    // Whoever lacks a valid token is told only that, when it is redeemed.
-                    if self.terms(&secret).is_ok() {
-                        self.check_version(disk)?;
-                    }
-                    Ok(AdmissionOrder::Redeem { secret, address, disk })
-                }
-            },
+                Ok(AdmissionOrder::Redeem { secret, broker })
+            }
         }
     }
 
@@ -211,13 +211,14 @@ impl<'a> AdmissionRound<'a> {
         Ok(hello)
     }
 
-    fn join(&self, secret: &[u8], address: &str, disk: u64) -> Result<u64, ServiceError> {
+    fn join(&self, secret: &[u8], broker: &JoiningBroker) -> Result<u64, ServiceError> {
+        let (address, disk) = (broker.address.as_str(), broker.disk);
         let plane = &self.service.plane;
         if TokenHash::of(secret) != TokenHash::of(&join_token(&plane.authority()).secret) {
             return Err(ServiceError::refused("the secret is not that of this cluster"));
         }
         self.confirmed().map_err(ServiceError::refused)?;
-        self.check_version(disk)?;
+        self.check_features(broker)?;
 
         for old in plane.read(members::members)? {
             if old.address != address || old.disk == disk || old.stage() == MemberStage::Left {
@@ -247,8 +248,9 @@ impl<'a> AdmissionRound<'a> {
         plane.propose_to_cluster(MemberChange::add(address, disk))
     }
 
-    fn check_version(&self, disk: u64) -> Result<(), ServiceError> {
-        match self.service.plane.read(move |state| obstacle_to_joining(state, disk))? {
+    fn check_features(&self, broker: &JoiningBroker) -> Result<(), ServiceError> {
+        let features = broker.features.clone();
+        match self.service.plane.read(move |state| obstacle_to_joining(state, &features))? {
             Some(why) => Err(ServiceError::refused(why)),
             None => Ok(()),
         }

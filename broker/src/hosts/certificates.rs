@@ -27,9 +27,6 @@ use strobe_wire::pki::{
     CertificateAuthority, CertificateRole, CertificateSubject, PkiError, TlsIdentity,
 };
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_certificates::*;
-
 /// Signs certificates and schedules their renewal. `P` identifies the stream on which a holder is reached.
 #[derive(Debug)]
 pub struct CertificateIssuer<P> {

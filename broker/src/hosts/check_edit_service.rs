@@ -8,7 +8,7 @@ use crate::settings::check_spec::AnyCheck;
 use crate::settings::host_checks::checks_for_all;
 use crate::system::clock::wall_ms;
 use strobe_cluster::kinds::job_runs::{JobChange, JobRecord};
-use strobe_cluster::kinds::targets::{self, CHECK, SITE_CHECKS, TargetRecord};
+use strobe_cluster::kinds::targets::{self, CHECK, TargetRecord};
 
 impl MachineService {
     /// Adds a check, or replaces its options. `replaced` is the label of another check that it takes the place of.
@@ -19,7 +19,6 @@ impl MachineService {
         check: &AnyCheck,
         replaced: Option<&str>,
     ) -> Result<Option<String>, ServiceError> {
-        self.gate.check(SITE_CHECKS)?;
         let label = check.label();
         let mut url = None;
         self.edit(name, |before| {

@@ -21,9 +21,7 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 use strobe_cluster::kinds::host_notes::{self, HostNote};
 use strobe_cluster::kinds::job_runs::{self, JobChange, JobRecord};
-use strobe_cluster::kinds::targets::{
-    self, CHECK, OPERATOR, SITE_CHECKS, TargetChange, TargetRecord,
-};
+use strobe_cluster::kinds::targets::{self, CHECK, OPERATOR, TargetChange, TargetRecord};
 use strobe_promql::{CallerHandle, QueryOutput};
 use strobe_wire::ids::HostId;
 
@@ -138,10 +136,6 @@ impl MachineService {
         described: &TargetRecord,
         author: MachineAuthor,
     ) -> Result<Option<String>, ServiceError> {
-        if parse_checks(described).iter().any(AnyCheck::is_probe) {
-            self.gate.check(SITE_CHECKS)?;
-        }
-
         let mut remark = None;
         self.edit(&described.name, |before| {
             let before = before.unwrap_or_default();
@@ -259,19 +253,13 @@ impl MachineService {
         name: &str,
         mut change: impl FnMut(Option<TargetRecord>) -> Result<Option<TargetRecord>, ServiceError>,
     ) -> Result<(), ServiceError> {
-        // An older member would apply a change that the others refuse.
-        let may_be_conditional = self.gate.check(SITE_CHECKS).is_ok();
         let _editing = lock(&self.editing);
 
         for _ in 0..EDIT_ATTEMPTS_MAX {
             let before = self.target(name)?;
             let after = change(before.clone())?;
             let ended_jobs = self.prepare_jobs(before.as_ref(), after.as_ref())?;
-            let command = match after {
-                after if may_be_conditional => TargetChange::replace(before.as_ref(), after),
-                Some(after) => TargetChange::put(after),
-                None => TargetChange::remove(name),
-            };
+            let command = TargetChange::replace(before.as_ref(), after);
             if self.plane.propose_unless_outdated(command)? {
                 // An idle check loop would take seconds to notice by itself.
                 self.checks.send(CheckMessage::TargetsChanged);

@@ -7,7 +7,6 @@ mod check_labels;
 mod check_list_service;
 pub(crate) mod check_service;
 pub mod checks;
-#[doc(hidden)]
 pub mod devices;
 mod ephemeral;
 mod flapping;

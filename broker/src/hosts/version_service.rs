@@ -15,21 +15,12 @@ use strobe_wire::ids::HostId;
 
 /// Which version of the fleet's configuration a host runs.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
-#[serde(untagged)]
-pub(crate) enum HostConfigStatus {
-    /// The agent follows the fleet's configuration.
-    Managed {
-        #[serde(flatten)]
-        running: RunningConfig,
-        /// The version that it should run.
-        wanted: Option<u64>,
-        lags: bool,
-    },
-    /// The agent does not support it.
-    Unmanaged {
-        #[schemars(extend("enum" = [false]))]
-        managed: bool,
-    },
+pub(crate) struct HostConfigStatus {
+    #[serde(flatten)]
+    pub(crate) running: RunningConfig,
+    /// The version that it should run.
+    pub(crate) wanted: Option<u64>,
+    pub(crate) lags: bool,
 }
 
 /// Reports what runs here, and merges that with the reports of the other brokers.
@@ -145,16 +136,13 @@ impl RunningVersionService {
     ) -> Option<HostConfigStatus> {
         let wanted =
             self.settings.desired().for_host(&host.info.hello).map(|desired| desired.version);
-        match running.hosts.get(&host.id()) {
-            Some(config) if config.managed => Some(HostConfigStatus::Managed {
-                running: config.clone(),
-                wanted,
-                lags: wanted.is_some_and(|wanted| wanted != config.version),
-            }),
-            Some(_) => Some(HostConfigStatus::Unmanaged { managed: false }),
-            // The host has not connected since this broker started.
-            None => None,
-        }
+        // A host that has not connected since this broker started has no report.
+        let config = running.hosts.get(&host.id())?;
+        Some(HostConfigStatus {
+            running: config.clone(),
+            wanted,
+            lags: wanted.is_some_and(|wanted| wanted != config.version),
+        })
     }
 
     fn is_connected_here(&self, id: HostId) -> bool {

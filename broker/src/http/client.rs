@@ -10,6 +10,7 @@
 mod chunk_filter;
 mod connector;
 pub(crate) mod credentials;
+mod error;
 mod head_filter;
 mod no_proxy;
 pub(crate) mod oauth2;
@@ -21,8 +22,11 @@ mod tracing;
 mod tunnel;
 mod unix_socket;
 
+pub(crate) use error::RequestError;
+
 pub(crate) use connector::{HttpRoute, TlsSettings};
 pub(crate) use proxy::{ProxyRules, ProxyServer};
+use std::error::Error;
 pub(crate) use tracing::{ConnectionTrace, TlsFacts, TracedConnection};
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -47,7 +51,6 @@ pub fn direct_http_agent(
 }
 
 /// Like [`direct_http_agent`], but it keeps its connections open between requests.
-#[doc(hidden)]
 #[must_use]
 pub fn pooling_http_agent(
     options: ConfigBuilder<AgentScope>,
@@ -93,41 +96,56 @@ pub(crate) fn crypto_provider() -> CryptoProvider {
     rustls::crypto::ring::default_provider()
 }
 
-/// Returns what to add to the text of an error, if it is about a certificate. `setting` names the trusted ones.
-pub(crate) fn certificate_advice(error: &str, setting: &str) -> String {
-    if error.contains("UnknownIssuer") {
-        format!("; set the CA in {setting}")
-    } else if error.contains("CaUsedAsEndEntity") {
-        format!("; if the server's certificate is self-signed, add it to {setting}")
-    } else if error.contains("not valid for any names") {
-        "; the certificate must list the host in its subjectAltName".to_owned()
-    } else if [
-        "HandshakeFailure",
-        "InsufficientSecurity",
-        "ProtocolVersion",
-        "UnsupportedSignatureAlgorithm",
-        "peer is incompatible",
-    ]
-    .iter()
-    .any(|word| error.contains(word))
-    {
-        "; Strobe speaks TLS 1.2 and 1.3 with ECDHE and AES-GCM or ChaCha20, and takes RSA, Ed25519, P-256 and P-384 keys, but no \
-         RSA key exchange, CBC ciphers or P-521. The server may also want a client certificate"
-            .to_owned()
-    } else {
-        String::new()
+/// Returns the TLS library's error, which arrives inside one of I/O.
+fn tls_error<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a rustls::Error> {
+    if let Some(tls) = error.downcast_ref() {
+        return Some(tls);
+    }
+    if let Some(ureq::Error::Io(inner)) = error.downcast_ref() {
+        return tls_error(inner);
+    }
+    match error.downcast_ref::<std::io::Error>() {
+        Some(outer) => tls_error(outer.get_ref()?),
+        None => tls_error(error.source()?),
     }
 }
 
+/// Returns whether the server's certificate was rejected.
+pub(crate) fn is_untrusted(error: &(dyn Error + 'static)) -> bool {
+    matches!(tls_error(error), Some(rustls::Error::InvalidCertificate(_)))
+}
+
+/// Returns what to add to the text of an error, if it is about TLS. `setting` names the trusted certificates.
+pub(crate) fn certificate_advice(error: &(dyn Error + 'static), setting: &str) -> String {
+    use rustls::{AlertDescription as Alert, CertificateError as Refusal, Error as Tls};
+
+    match tls_error(error) {
+Some(Tls::InvalidCertificate(Refusal::UnknownIssuer)) => format!("; set the CA in {setting}"),
+Some(Tls::InvalidCertificate(Refusal::Other(other))) if other.0.downcast_ref() == Some(&webpki::Error::CaUsedAsEndEntity) => {
+format!("; if the server's certificate is self-signed, add it to {setting}")
+}
+Some(Tls::InvalidCertificate(Refusal::NotValidForNameContext { presented, .. })) if presented.is_empty() => {
+"; the certificate must list the host in its subjectAltName".to_owned()
+}
+Some(
+Tls::PeerIncompatible(_)
+| Tls::AlertReceived(Alert::HandshakeFailure | Alert::InsufficientSecurity | Alert::ProtocolVersion)
+| Tls::InvalidCertificate(Refusal::UnsupportedSignatureAlgorithmContext { .. } | Refusal::UnsupportedSignatureAlgorithmForPublicKeyContext { .. }),
+) => "; Strobe speaks TLS 1.2 and 1.3 with ECDHE and AES-GCM or ChaCha20, and takes RSA, Ed25519, P-256 and P-384 keys, but no \
+RSA key exchange, CBC ciphers or P-521. The server may also want a client certificate".to_owned(),
+_ => String::new(),
+}
+}
+
 /// Parses a URL as people write it, with spaces, quotes and any alphabet in its query.
-pub(crate) fn parse_url(url: &str) -> Result<Uri, String> {
+pub(crate) fn parse_url(url: &str) -> Result<Uri, RequestError> {
     let encode = |next: char| match next.is_ascii_graphic() && !"\"<>`".contains(next) {
         true => next.to_string(),
         false => encode_component(&next.to_string()),
     };
     let uri = url.chars().map(encode).collect::<String>().parse::<Uri>().ok();
     uri.filter(|uri| matches!(uri.scheme_str(), Some("http" | "https")))
-        .ok_or_else(|| BAD_URL.to_owned())
+        .ok_or_else(|| RequestError::BadUrl)
 }
 
 /// Writes an object as the body of a form, or as a query.

@@ -80,7 +80,7 @@ impl FormParams {
             // Errors reach the audit log. The value may be a password, and so may the name, after a stray `&`.
             let position = self.pairs.len() + 1;
             let decode =
-                |text| percent_decode(text).map_err(|why| format!("parameter {position}: {why}"));
+                |text| form_decode(text).map_err(|why| format!("parameter {position}: {why}"));
             self.pairs.push((decode(name)?, decode(value)?));
             if PAIRS_MAX < self.pairs.len() {
                 return Err(format!("more than {PAIRS_MAX} parameters"));
@@ -90,16 +90,28 @@ impl FormParams {
     }
 }
 
-/// Decodes a name or value of a form: `+` is a space, and `%41` is an `A`. An error never quotes the text.
-pub(crate) fn percent_decode(text: &str) -> Result<String, String> {
-    // The library would keep a malformed escape as text.
+/// Decodes a name or value of a form, where `+` is a space.
+fn form_decode(text: &str) -> Result<String, PercentError> {
+    percent_decode(&text.replace('+', " "))
+}
+
+/// Decodes a part of a URL, where `%41` is an `A`.
+pub(crate) fn percent_decode(text: &str) -> Result<String, PercentError> {
+    // The library would keep a malformed escape as text, and Prometheus and Loki refuse it.
     let is_escape = |rest: &str| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
     if !text.split('%').skip(1).all(is_escape) {
-        return Err("invalid percent-encoding; write `%` as `%25`".to_owned());
+        return Err(PercentError::MalformedEscape);
     }
+    Ok(percent_decode_str(text).decode_utf8().map_err(|_| PercentError::NotUtf8)?.into_owned())
+}
 
-    let bytes = percent_decode_str(&text.replace('+', " ")).collect();
-    String::from_utf8(bytes).map_err(|_| "the encoded text is not UTF-8".to_owned())
+/// Why a text cannot be decoded. It never quotes the text, which may be a secret.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+pub(crate) enum PercentError {
+    #[error("invalid percent-encoding; write `%` as `%25`")]
+    MalformedEscape,
+    #[error("the encoded text is not UTF-8")]
+    NotUtf8,
 }
 
 #[cfg(test)]

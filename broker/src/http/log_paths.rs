@@ -6,7 +6,6 @@
 use strobe_wire::message::ApiRequest;
 
 /// The work that a request about logs causes.
-#[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum LogRequestKind {
     /// Waits for a commit.
@@ -42,14 +41,12 @@ impl LogRequestKind {
 }
 
 /// Whether a path belongs to Loki's API.
-#[doc(hidden)]
 #[must_use]
 pub fn is_loki_path(path: &str) -> bool {
     path.starts_with("/loki/")
 }
 
 /// Whether a path belongs to Elasticsearch's API.
-#[doc(hidden)]
 #[must_use]
 pub fn is_elasticsearch_path(path: &str) -> bool {
     path.strip_prefix("/elasticsearch").is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
@@ -59,13 +56,10 @@ pub fn is_elasticsearch_path(path: &str) -> bool {
 ///
 /// The broker's response is `more` or `wait`, a space, the next cursor and a newline, followed by the message to send,
 /// if there is one.
-#[doc(hidden)]
 pub const LOKI_TAIL_PATH: &str = "/loki/api/v1/tail";
 /// The parameter into which viz turns the header `X-Scope-OrgID`.
-#[doc(hidden)]
 pub const TENANT_PARAM: &str = "tenant";
 /// The parameter into which viz turns the header `X-Loki-Response-Encoding-Flags: categorize-labels`.
-#[doc(hidden)]
 pub const CATEGORIZE_PARAM: &str = "categorize_labels";
 pub(crate) const TAIL_PATH: &str = "/api/strobe/v1/logs/tail";
 

@@ -3,7 +3,6 @@
 //! They have threads of their own, in viz and in the broker. So no alert, silence, ping or health check waits behind one.
 
 /// Returns whether a request to this path may take as long as `broker.query_time`.
-#[doc(hidden)]
 #[must_use]
 pub fn is_sample_query(path: &str) -> bool {
     if let Some(route) = path.strip_prefix("/api/v1/") {

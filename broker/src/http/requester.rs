@@ -26,7 +26,6 @@ pub struct Requester {
 
 /// Decides which routes a requester may call.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub enum RequesterRole {
     /// Whoever reaches the HTTP port and is not signed in.
     #[default]

@@ -40,11 +40,11 @@ enum ErrorStatus {
 
 /// Returns the response to [`ApiOutcome::Write`]: that the samples are durable, or why they are not.
 #[must_use]
-pub fn written(result: Result<(), String>) -> ApiResponse {
+pub(crate) fn written(result: Result<(), impl std::fmt::Display>) -> ApiResponse {
     match result {
-        Ok(()) => new(204, TEXT, ""),
+        Ok(()) => no_content(),
         // A remote-write sender repeats the request after a 5xx.
-        Err(why) => new(503, TEXT, why),
+        Err(why) => new(503, TEXT, why.to_string()),
     }
 }
 
@@ -109,12 +109,17 @@ pub(crate) fn within_limit(body: JsonBody, limits: &QueryLimits) -> Result<ApiRe
     }
 }
 
+/// The response to a write that has succeeded.
+pub(crate) fn no_content() -> ApiResponse {
+    new(204, TEXT, "")
+}
+
 /// The response to a failed query, with the status and `errorType` that Prometheus would send.
 pub(crate) fn query_failure(error: &ApiError) -> ApiResponse {
     let (status, kind) = match error {
         ApiError::BadRequest(_) | ApiError::Query(QueryError::Parse(_)) => (400, "bad_data"),
         ApiError::NotFound(_) => (404, "not_found"),
-        ApiError::Query(why) if MemoryShortage::of(why) == Some(MemoryShortage::Contended) => {
+        ApiError::Query(QueryError::Memory { shortage: MemoryShortage::Contended, .. }) => {
             (503, "unavailable")
         }
         // A bad pattern is noticed by the store, but it is the query's fault.
@@ -122,6 +127,7 @@ pub(crate) fn query_failure(error: &ApiError) -> ApiResponse {
             QueryError::Execution(_)
             | QueryError::Unsupported(_)
             | QueryError::Limit { .. }
+            | QueryError::Memory { .. }
             | QueryError::Store(StoreError::Pattern { .. }),
         ) => (422, "execution"),
         ApiError::Query(QueryError::Timeout { .. }) => (503, "timeout"),

@@ -174,7 +174,8 @@ impl LogHandover {
             }
 
             // The receiver's own logs grow meanwhile.
-            let room_bytes = self.peers.ask_json(to, ROOM_PATH, &())?;
+            let room_bytes =
+                self.peers.ask_json(to, ROOM_PATH, &()).map_err(|why| why.to_string())?;
             check_room(to, room_bytes, stats.bytes.saturating_sub(progress.sent_bytes))?;
             self.send(segment, progress)
         })?;
@@ -185,9 +186,11 @@ impl LogHandover {
     /// Lets the receiver recognise a resend of what was pushed here.
     fn send_push_keys(&self, to: u64) -> Result<(), String> {
         let keys = self.ingest.list_push_keys().ok_or("the log writer is not responding")?;
-        keys.chunks(KEYS_PER_MESSAGE).try_for_each(|part| {
-            self.peers.ask_one(to, INHERITED_KEYS_PATH, encode_keys(part)).map(drop)
-        })
+        keys.chunks(KEYS_PER_MESSAGE)
+            .try_for_each(|part| {
+                self.peers.ask_one(to, INHERITED_KEYS_PATH, encode_keys(part)).map(drop)
+            })
+            .map_err(|why| why.to_string())
     }
 
     /// Both sides have to know the cluster's deletions. One that either learned later would also take the lines that
@@ -299,8 +302,6 @@ pub(super) const CAPACITY_PATH: &str = "/peer/v1/logs/capacity";
 pub(super) const ROOM_PATH: &str = "/peer/v1/logs/room";
 /// Gives a broker a [`PortableSegment`].
 pub(super) const SEGMENT_PATH: &str = "/peer/v1/logs/segment";
-/// Gives a broker a batch of logs. Only older versions send it.
-pub(super) const HANDOVER_PATH: &str = "/peer/v1/logs/handover";
 /// Gives a broker the keys of the recent pushes whose lines it has taken over.
 pub(super) const INHERITED_KEYS_PATH: &str = "/peer/v1/logs/inherited-keys";
 /// They take 2 MiB.

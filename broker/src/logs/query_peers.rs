@@ -3,8 +3,9 @@
 use super::doubled_pushes::DoubledPushes;
 use crate::peers::{LOG_QUERY_PATH, PeerQuery, PeerWatch};
 use std::ops::Range;
-use strobe_logql::{LogPeers, PeerBroker, PeerMessage, PeerReply};
+use strobe_logql::{LogPeers, PeerMessage, PeerReply};
 use strobe_promql::Deadline;
+use strobe_store::NamedBroker;
 use strobe_store::TimeRange;
 use strobe_wire::message::ApiResponse;
 
@@ -18,13 +19,13 @@ pub(super) struct PeerTransport<'a> {
 }
 
 impl LogPeers for PeerTransport<'_> {
-    fn members(&self) -> Vec<PeerBroker> {
+    fn members(&self) -> Vec<NamedBroker> {
         let members = self.query.brokers_for(self.path).into_iter();
-        members.map(|(id, address)| PeerBroker { id, address }).collect()
+        members.map(|(id, address)| NamedBroker { id, address }).collect()
     }
 
-    fn warning(&self) -> Option<String> {
-        Some(self.query.warnings().join("; ")).filter(|text| !text.is_empty())
+    fn warnings(&self) -> Vec<strobe_store::Note> {
+        self.query.warnings()
     }
 
     fn losses(&self, time_ns: &Range<i64>) -> Vec<String> {
@@ -71,8 +72,6 @@ impl LogPeers for PeerTransport<'_> {
 fn body(response: ApiResponse) -> Result<Vec<u8>, String> {
     match response.status {
         200 => Ok(response.body),
-        // A broker that does not know the path is too old to have any logs.
-        404 => Ok(Vec::new()),
         status => {
             let why = String::from_utf8_lossy(&response.body);
             Err(format!("returned an error ({status}: {:.200})", why.trim()))

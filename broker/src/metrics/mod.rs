@@ -24,7 +24,7 @@ pub(crate) mod series_owners;
 mod services;
 mod stored_samples;
 mod unnamed_processes;
-mod wide_series;
+pub(crate) mod write_error;
 pub(crate) mod write_service;
 pub mod writer;
 

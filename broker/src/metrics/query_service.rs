@@ -14,7 +14,7 @@ use strobe_promql::{
     CallerHandle, ClockReading, Deadline, LabelScope, QueryEngine, QueryError, QueryLimits,
     QueryOutput,
 };
-use strobe_store::{CUT_CAUSE, Store};
+use strobe_store::{Note, Store};
 
 /// Gives each query its engine, limits and deadline.
 #[derive(Debug)]
@@ -176,9 +176,9 @@ impl<'a> QueryContext<'a> {
 
         // The names of the largest metrics may be outside the requester's scope.
         if self.engine.scope().is_limited() {
-            notices.iter_mut().for_each(|it| it.truncate(it.find(CUT_CAUSE).unwrap_or(it.len())));
+            notices.iter_mut().for_each(Note::hide_names);
         }
-        [self.engine.store().warnings(), notices].concat()
+        self.engine.store().warnings().iter().chain(&notices).map(Note::to_string).collect()
     }
 
     /// Returns the same query, able to select only the series in `scope`.

@@ -119,7 +119,7 @@ impl WriteService {
         if failure.is_some() {
             self.scraped.dropped_samples.fetch_add(values.len() as u64, Ordering::Relaxed);
         }
-        lock(&self.scraped.failure).clone_from(&failure);
+        *lock(&self.scraped.failure) = failure.as_ref().map(ToString::to_string);
         failure.map(|why| format!("dropped samples that no other broker has taken: {why}"))
     }
 

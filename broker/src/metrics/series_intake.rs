@@ -13,7 +13,6 @@ use super::remote_write::{
 use super::series_limits::{
     SeriesCounts, SeriesHash, SeriesLimit, SeriesLimiter, SeriesLimits, SeriesRefusal, SeriesSender,
 };
-use super::wide_series::WideSeriesGate;
 use crate::system::clock::{monotonic, wall_ms};
 use crate::system::request_memory::{MemoryBusy, RequestMemory};
 use crate::system::threads::lock;
@@ -29,6 +28,7 @@ use strobe_formats::remote_write::{
 };
 use strobe_promql::LabelScope;
 use strobe_store::{RemoteSeries, SampleBatch, Store};
+use strobe_wire::limits::SERIES_LABELS_MAX;
 use strobe_wire::schema::Labels;
 use strobe_wire::settings::Settings;
 
@@ -37,7 +37,6 @@ use strobe_wire::settings::Settings;
 pub(super) struct SeriesIntake {
     pub(super) store: Store,
     pub(super) limiter: Mutex<SeriesLimiter>,
-    pub(super) wide_series: WideSeriesGate,
     refusal_logged_at: Mutex<Option<Instant>>,
 }
 
@@ -89,7 +88,7 @@ struct HashedSeries<'m> {
 }
 
 impl SeriesIntake {
-    pub(super) fn new(settings: &Settings, store: Store, wide_series: WideSeriesGate) -> Self {
+    pub(super) fn new(settings: &Settings, store: Store) -> Self {
         let memory_bytes = hugepage_config::available::memory_bytes();
         let limits =
             SeriesLimits::of(settings, memory_bytes).expect("`BrokerConfig::of` has checked them");
@@ -98,12 +97,7 @@ impl SeriesIntake {
         let allowed = limits.value(SeriesLimit::Active).saturating_mul(2);
         let mut limiter = SeriesLimiter::new(limits, monotonic());
         limiter.inherit(&store, allowed.max(memory_bytes / MEMORY_PER_INHERITED_SERIES), wall_ms());
-        Self {
-            store,
-            limiter: Mutex::new(limiter),
-            wide_series,
-            refusal_logged_at: Mutex::default(),
-        }
+        Self { store, limiter: Mutex::new(limiter), refusal_logged_at: Mutex::default() }
     }
 
     /// A malformed message adds no series. Histograms and new series are charged to `memory`, as they can take any
@@ -186,17 +180,17 @@ impl SeriesIntake {
         Some(refusal)
     }
 
-    /// Takes out the series that have more labels than the cluster allows yet.
+    /// Takes out the series that have more labels than a series may have.
     pub(super) fn refuse_wide(&self, series: &mut Vec<RemoteSeries>) -> Option<SeriesRefusal> {
         let mut refusal: Option<SeriesRefusal> = None;
         series.retain(|one| {
-            let Some(limit) = self.wide_series.exceeded_limit(one.labels.0.len()) else {
+            if one.labels.0.len() <= SERIES_LABELS_MAX {
                 return true;
-            };
+            }
             let first = || SeriesRefusal {
                 samples: 0,
                 first: one.labels.clone(),
-                explanation: format!("with more than {limit}"),
+                explanation: format!("with more than {SERIES_LABELS_MAX} labels"),
             };
             refusal.get_or_insert_with(first).samples += one.samples.len() as u64;
             false

@@ -14,7 +14,9 @@ use super::remote_write::{RemoteWriteError, encode};
 use super::series_intake::WriteOrigin;
 use super::series_limits::SeriesSender;
 use crate::cluster::ShardMap;
+use crate::http::response::no_content;
 use crate::http::response::{text_with_status, written};
+use crate::metrics::write_error::WriteError;
 use crate::peers::PeerClient;
 use crate::system::clock::{elapsed_ms, monotonic, wall_ms};
 use crate::system::threads::lock;
@@ -138,7 +140,7 @@ impl SeriesOwners {
                     self.kept_parts.fetch_add(1, Ordering::Relaxed);
                     store(&part)
                 }
-                _ => written(Err(format!("broker {owner} is not responding; retry later"))),
+                _ => written(Err(WriteError::OwnerSilent(owner))),
             };
             responses.insert(owner, response);
         }
@@ -152,8 +154,8 @@ impl SeriesOwners {
         series: Vec<RemoteSeries>,
         origin: &WriteOrigin,
         own_part: OwnPart,
-        store: &dyn Fn(Vec<RemoteSeries>) -> Result<(), String>,
-    ) -> Result<(), String> {
+        store: &dyn Fn(Vec<RemoteSeries>) -> Result<(), WriteError>,
+    ) -> Result<(), WriteError> {
         let Some(map) = self.shared_map() else { return store(series) };
         let other = map.owned().map(|(_, owner)| owner.broker).find(|broker| *broker != map.me);
         let substitute = other.filter(|_| own_part == OwnPart::PassOn).unwrap_or(map.me);
@@ -184,7 +186,9 @@ impl SeriesOwners {
                 match answers.remove(&owner).flatten() {
                     Some(ApiResponse { status: 204, .. }) => {}
                     Some(ApiResponse { status: 400, body, .. }) => {
-                        outcome = Err(String::from_utf8_lossy(&body).trim().to_owned());
+                        outcome = Err(WriteError::OwnerRefused(
+                            String::from_utf8_lossy(&body).trim().to_owned(),
+                        ));
                     }
                     _ => {
                         self.kept_parts.fetch_add(1, Ordering::Relaxed);
@@ -278,7 +282,7 @@ fn fits_remote_write(labels: &Labels) -> bool {
 fn combine(responses: BTreeMap<u64, ApiResponse>) -> ApiResponse {
     let status = responses.values().map(|response| response.status).max().unwrap_or(204);
     if status == 204 || responses.len() == 1 {
-        return responses.into_values().next().unwrap_or_else(|| written(Ok(())));
+        return responses.into_values().next().unwrap_or_else(|| no_content());
     }
     let worst = responses.iter().filter(|(_, response)| response.status == status);
     let texts: Vec<String> = worst

@@ -15,9 +15,10 @@ use super::series_limits::{SeriesCounts, SeriesRefusal};
 use super::series_owners::{OwnPart, PEER_DELTAS_PATH, PEER_WRITE_PATH, SeriesOwners};
 use super::stored_samples::StoredSamples;
 use super::unnamed_processes::UnnamedProcesses;
-use super::wide_series::WideSeriesGate;
 use super::writer::{HandoverCommand, WriteCommand};
+use crate::http::response::no_content;
 use crate::http::response::{text_with_status, written};
+use crate::metrics::write_error::WriteError;
 use crate::metrics::writer::WriterInput;
 use crate::parts::BrokerParts;
 use crate::settings::live::LiveSettings;
@@ -81,11 +82,7 @@ impl WriteService {
             waiting: AtomicUsize::new(0),
             copy_gate: Arc::clone(&parts.copy_gate),
             health: parts.health.clone(),
-            intake: SeriesIntake::new(
-                &parts.config.settings,
-                parts.store.clone(),
-                WideSeriesGate::new(Arc::clone(&parts.gate)),
-            ),
+            intake: SeriesIntake::new(&parts.config.settings, parts.store.clone()),
             owners: SeriesOwners::new(parts.peers.clone()),
             pairs: HaPairs::new(parts),
             scraped: ScrapeBuffer::default(),
@@ -150,9 +147,7 @@ impl WriteService {
 
         // A second total, among the samples of the owner's, would count as an increase by all of that.
         if self.owners.are_unknown() {
-            return written(Err(
-                "this broker does not know its cluster yet; retry later".to_owned()
-            ));
+            return written(Err("this broker does not know its cluster yet; retry later"));
         }
 
         self.owners
@@ -223,13 +218,15 @@ impl WriteService {
 
         // Rules have nobody to acknowledge to, and must go on without a partner.
         if !matches!(origin.sender, SeriesSender::Rules) {
-            stored = stored.and_then(|()| self.copy_gate.wait(self.intake.store.wal_end()));
+            stored = stored.and_then(|()| {
+                self.copy_gate.wait(self.intake.store.wal_end()).map_err(WriteError::NotCopied)
+            });
         }
         refusal.filter(|_| stored.is_ok()).unwrap_or_else(|| written(stored))
     }
 
     /// Stores what rules have recorded. Fails if any series is over their limit; the others are stored.
-    pub(crate) fn store_recorded(&self, series: Vec<RemoteSeries>) -> Result<(), String> {
+    pub(crate) fn store_recorded(&self, series: Vec<RemoteSeries>) -> Result<(), WriteError> {
         self.store_unrepeated(series, &WriteOrigin::rules(), OwnPart::Store)
     }
 
@@ -239,21 +236,16 @@ impl WriteService {
         series: Vec<RemoteSeries>,
         origin: &WriteOrigin,
         own_part: OwnPart,
-    ) -> Result<(), String> {
+    ) -> Result<(), WriteError> {
         self.owners.route_unrepeated(series, origin, own_part, &|mut series| {
             let too_wide = self.intake.refuse_wide(&mut series);
             let mut batch = SampleBatch::with_capacity(series.len());
             let refusal = self.intake.admit(origin, series, &mut batch).or(too_wide);
             self.store_batch(batch)?;
             refusal.map_or(Ok(()), |SeriesRefusal { samples, explanation, .. }| {
-                Err(format!("rejected {samples} samples {explanation}"))
+                Err(WriteError::SeriesRefused { samples, explanation })
             })
         })
-    }
-
-    /// See [`WideSeriesGate::exceeded_limit`].
-    pub(crate) fn exceeded_label_limit(&self, label_count: usize) -> Option<String> {
-        self.intake.wide_series.exceeded_limit(label_count)
     }
 
     pub(crate) fn series_counts(&self) -> SeriesCounts {
@@ -261,18 +253,16 @@ impl WriteService {
     }
 
     /// Stores samples, beyond any limit on series. They are on disk when this returns `Ok`.
-    pub(crate) fn store(&self, series: Vec<RemoteSeries>) -> Result<(), String> {
+    pub(crate) fn store(&self, series: Vec<RemoteSeries>) -> Result<(), WriteError> {
         self.commit(|class, reply| WriteCommand::Samples(series, class, reply).into())
     }
 
-    fn store_batch(&self, batch: SampleBatch) -> Result<(), String> {
+    fn store_batch(&self, batch: SampleBatch) -> Result<(), WriteError> {
         let mut batch = self.intake.store.without_repeats(batch, wall_ms());
         let deadline = monotonic() + BACKFILL_WAIT;
         while batch.is_backfill() && self.intake.store.is_sealing_behind() {
             if monotonic() > deadline {
-                return Err(
-                    "history is arriving faster than it is compressed; retry later".to_owned()
-                );
+                return Err(WriteError::BackfillTooFast);
             }
             sleep_until(monotonic() + BACKFILL_POLL);
         }
@@ -298,16 +288,16 @@ impl WriteService {
     fn commit(
         &self,
         input: impl FnOnce(Durability, SyncSender<Result<(), StoreError>>) -> WriterInput,
-    ) -> Result<(), String> {
+    ) -> Result<(), WriteError> {
         // Each caller would wait for its timeout, and rules and requests would soon have no thread left.
         if self.health.disk().writer.is_stalled() {
-            return Err(NOT_RESPONDING.to_owned());
+            return Err(WriteError::NotResponding);
         }
 
         // The rest of the writer's queue is kept for the network loop, which must never wait for room.
         if WRITES_MAX <= self.waiting.fetch_add(1, Ordering::Relaxed) {
             self.waiting.fetch_sub(1, Ordering::Relaxed);
-            return Err("too many writes are pending; retry later".to_owned());
+            return Err(WriteError::TooManyWrites);
         }
 
         // These samples come from no agent, so no host's own durability class applies.
@@ -315,10 +305,10 @@ impl WriteService {
         let (reply, answer) = sync_channel(1);
         let outcome = match self.commands.try_send(input(class, reply)) {
             Ok(()) => match answer.recv_timeout(WRITE_TIMEOUT) {
-                Ok(stored) => stored.map_err(|why| why.to_string()),
-                Err(_) => Err(NOT_RESPONDING.to_owned()),
+                Ok(stored) => stored.map_err(WriteError::from),
+                Err(_) => Err(WriteError::NotResponding),
             },
-            Err(_) => Err("the store is falling behind; retry later".to_owned()),
+            Err(_) => Err(WriteError::FallingBehind),
         };
 
         self.waiting.fetch_sub(1, Ordering::Relaxed);
@@ -356,19 +346,20 @@ impl WriteService {
     }
 
     /// Has the writer hard-link the store's files into `folder`, for a backup.
-    pub(crate) fn link_files(&self, folder: PathBuf) -> Result<(), String> {
+    pub(crate) fn link_files(&self, folder: PathBuf) -> Result<(), WriteError> {
         let (reply, answer) = sync_channel(1);
         let sent = self.commands.try_send(WriteCommand::Link(folder, reply).into());
-        sent.map_err(|_| "the store is falling behind; retry later")?;
-        answer.recv_timeout(LINK_TIMEOUT).map_err(|_| NOT_RESPONDING)?
+        sent.map_err(|_| WriteError::FallingBehind)?;
+        answer.recv_timeout(LINK_TIMEOUT).map_err(|_| WriteError::NotResponding)?
     }
 
     /// Has the writer do one step of a handover between brokers, however long that takes.
-    pub(crate) fn hand_over(&self, step: HandoverCommand) -> Result<(), String> {
+    pub(crate) fn hand_over(&self, step: HandoverCommand) -> Result<(), WriteError> {
         let (reply, answer) = sync_channel(1);
-        let ended = "the writer has stopped";
-        self.commands.send(WriteCommand::Handover(step, reply).into()).map_err(|_| ended)?;
-        answer.recv().map_err(|_| ended)?
+        self.commands
+            .send(WriteCommand::Handover(step, reply).into())
+            .map_err(|_| WriteError::Stopped)?;
+        answer.recv().map_err(|_| WriteError::Stopped)?
     }
 }
 
@@ -384,7 +375,7 @@ pub(super) fn join_responses(responses: impl Iterator<Item = ApiResponse>) -> Ap
         }
     }
     if refusals.is_empty() {
-        success.unwrap_or_else(|| written(Ok(())))
+        success.unwrap_or_else(|| no_content())
     } else {
         text_with_status(400, &refusals.join("; "))
     }
@@ -392,7 +383,6 @@ pub(super) fn join_responses(responses: impl Iterator<Item = ApiResponse>) -> Ap
 
 /// Calls of [`WriteService::store`] that may wait at once. One more is refused.
 pub(crate) const WRITES_MAX: usize = 64;
-const NOT_RESPONDING: &str = "the store is not responding; retry later";
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 const LINK_TIMEOUT: Duration = Duration::from_secs(60);
 const BACKFILL_WAIT: Duration = Duration::from_secs(3);

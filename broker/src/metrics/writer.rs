@@ -37,8 +37,5 @@ pub use messages::{
 };
 pub use write_loop::WriteLoop;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_writer::*;
-
 #[cfg(test)]
 mod tests;

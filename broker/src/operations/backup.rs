@@ -47,9 +47,6 @@ use strobe_store::encryption::{DirectoryKeys, KEYRING_FILES};
 use strobe_store::redis::{RESTORED, RESTORING};
 use strobe_wire::at_rest;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_backup::*;
-
 /// The list of a backup's contents.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct BackupManifest {
@@ -111,7 +108,6 @@ impl RestoreRecord {
 }
 
 /// What a restored broker is meant to be.
-#[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RestoreMode<'a> {
     /// A cluster of its own, at the given address or its old one. It neither uploads nor notifies until it is told to.
@@ -343,7 +339,6 @@ pub fn check(from: &Path) -> Result<BackupManifest, BackupError> {
 }
 
 /// Returns a sentence about the samples that a backup, or what was restored from it, lacks because its broker did.
-#[doc(hidden)]
 #[must_use]
 pub fn describe_gaps(dir: &Path) -> Option<String> {
     let names = strobe_store::segments_lost_before_backup(&dir.join("store"));
@@ -380,7 +375,6 @@ pub fn restore_alone(from: &Path, dir: &Path) -> Result<BackupManifest, BackupEr
 ///
 /// # Errors
 /// The backup is not good, or `dir` is not empty.
-#[doc(hidden)]
 pub fn restore_as(
     from: &Path,
     dir: &Path,

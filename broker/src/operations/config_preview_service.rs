@@ -91,9 +91,10 @@ impl ConfigPreviewService {
         };
 
         let is_minimum = is_minimum_with(&self.config, &after);
-        let removed = self
-            .store
-            .would_remove_with_spare(wall_ms(), is_minimum, |config| retune(config, &merged.hot));
+        let removed = self.store.would_remove(wall_ms(), |config| {
+            retune(config, &merged.hot);
+            config.is_raw_retention_minimum = is_minimum;
+        });
         out += &format!(
             "  {} files ({:.1} MiB) of samples on this broker would be removed or cut by the age or size limit\n",
             removed.segments,

@@ -8,7 +8,6 @@ use super::config_history::version_on_trial;
 use super::health_service::HealthService;
 use crate::alerting::document_service::DocumentService;
 use crate::cluster::ConfigVersions;
-use crate::cluster::feature_gate::FeatureGate;
 use crate::cluster::run::PlaneHandle;
 use crate::hosts::host_service::HostService;
 use crate::hosts::version_service::RunningVersionService;
@@ -24,7 +23,7 @@ use crate::system::clock::wall_ms;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use strobe_cluster::kinds::rollouts::RolloutChange;
-use strobe_cluster::kinds::versions::{ConfigVersion, LOGS_FEATURE, VersionChange};
+use strobe_cluster::kinds::versions::{ConfigVersion, VersionChange};
 use strobe_log_pipeline::PipelineSet;
 use strobe_promql::{CallerHandle, QueryOutput};
 use strobe_wire::fleet_config::DURABILITY;
@@ -39,7 +38,6 @@ pub(crate) struct ConfigService {
     pub(super) config: Arc<BrokerConfig>,
     pub(super) settings: LiveSettings,
     pub(super) plane: Arc<PlaneHandle>,
-    pub(super) gate: Arc<FeatureGate>,
     pub(super) queries: Arc<QueryService>,
     pub(super) documents: Arc<DocumentService>,
     pub(super) hosts: Arc<HostService>,
@@ -88,9 +86,6 @@ impl ConfigService {
             PipelineSet::parse(after.pipelines()).map_err(ServiceError::invalid)?;
         }
         let versions = self.confirmed_versions()?;
-        if after.configures_logs() {
-            self.gate.check(LOGS_FEATURE)?;
-        }
 
         // What this broker would refuse to run is refused now, before it becomes a version.
         let next = versions.all.last().map_or(0, |last| last.number) + 1;
@@ -155,11 +150,11 @@ impl ConfigService {
     ) -> Result<Option<Canary>, ServiceError> {
         let me = draft.versions.me;
         let running = self.running_versions.of_fleet(&self.hosts.fleet());
-        // A host that is away, or takes no configuration from the broker, would never report on the trial.
-        let mut candidates = draft.affected.iter().chain(&draft.log_hosts).filter(|host| {
-            let config = running.hosts.get(&HostId(host.hello.host));
-            host.connected && config.is_some_and(|config| config.managed)
-        });
+        // A host that is away would never report on the trial.
+        let mut candidates =
+            draft.affected.iter().chain(&draft.log_hosts).filter(|host| {
+                host.connected && running.hosts.contains_key(&HostId(host.hello.host))
+            });
 
         match named {
             Some(text) if text.starts_with("broker") => {

@@ -23,9 +23,6 @@ pub(crate) struct ListedFinding {
     runbook: String,
 }
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_cluster_findings::*;
-
 /// A condition of the cluster that an operator should know about.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ClusterFinding {

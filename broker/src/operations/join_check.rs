@@ -35,7 +35,7 @@ impl ClusterService {
             return Ok(Vec::new());
         }
 
-        let mut warnings = Vec::from_iter(self.replaced_records_warning()?);
+        let warnings = Vec::from_iter(self.replaced_records_warning()?);
         if allows_loss {
             return Ok(warnings);
         }
@@ -46,8 +46,9 @@ impl ClusterService {
             match ask_for_terms(seed, token).map_err(ServiceError::refused)? {
                 TermsAnswer::Terms(terms) => losses.extend(self.losses_under(&terms)?),
                 TermsAnswer::Silence => return Err(ServiceError::refused(no_reply(seed))),
-                // If the token is bad, the join says so.
-                TermsAnswer::Refused(_) => warnings.push(UNCHECKED.to_owned()),
+                TermsAnswer::Refused | TermsAnswer::Waiting(_) => {
+                    // The join itself says why.
+                }
             }
         }
         refuse_losses(&losses).map(|()| warnings)
@@ -153,8 +154,10 @@ impl ClusterService {
     ) -> Result<Option<String>, ServiceError> {
         let hot = HotSettings::of(settings).map_err(ServiceError::refused)?;
         let (store, now_ms) = (&self.health.store, wall_ms());
-        let removed =
-            store.would_remove_with_spare(now_ms, is_minimum, |config| retune(config, &hot));
+        let removed = store.would_remove(now_ms, |config| {
+            retune(config, &hot);
+            config.is_raw_retention_minimum = is_minimum;
+        });
         if removed.segments > 0 {
             let mebibytes = removed.bytes.div_ceil(1 << 20);
             return Ok(Some(format!(
@@ -231,6 +234,3 @@ fn refuse_losses(losses: &[String]) -> Result<(), ServiceError> {
 fn every_series() -> [LabelMatcher; 1] {
     [LabelMatcher { name: "__name__".into(), op: MatchOp::NotEqual, value: String::new() }]
 }
-
-const UNCHECKED: &str = "That broker runs an earlier version, and could not say whether the cluster's deletions of series and its \
-    retention remove data of this one. Check `strobe series deletions` and `strobe config show` now.";

@@ -157,7 +157,7 @@ impl RedisSharingService {
                 AttachProgress::Refused("the attempt is still in progress".to_owned())
             }
             Ok(progress) => progress,
-            Err(why) => AttachProgress::Refused(why),
+            Err(why) => AttachProgress::Refused(why.to_string()),
         }
     }
 }

@@ -23,9 +23,6 @@ use strobe_wire::settings::{Settings, SettingsError, duration_ms, size_bytes};
 
 pub use crate::settings::scaling::ScalingConfig;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_scaling::*;
-
 /// A proposed change of the number of brokers.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "lowercase")]

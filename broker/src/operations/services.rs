@@ -205,7 +205,6 @@ impl OperationServices {
         };
         let config = ConfigService {
             documents: documents.clone(),
-            gate: parts.gate.clone(),
             queries: queries.clone(),
             config: config.clone(),
             settings: settings.clone(),

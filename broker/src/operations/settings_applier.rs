@@ -117,7 +117,10 @@ impl SettingsApplier {
                     );
                 }
                 let is_minimum = is_minimum_with(&self.config, &values);
-                self.store.retune_with_spare(is_minimum, |config| retune(config, &hot));
+                self.store.retune(|config| {
+                    retune(config, &hot);
+                    config.is_raw_retention_minimum = is_minimum;
+                });
 
                 let pipelines = desired.document_for_broker(self.me).map(FleetConfig::pipelines);
                 if self.config.locks_pipelines() && pipelines.is_some_and(|text| !text.is_empty()) {

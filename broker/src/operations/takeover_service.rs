@@ -58,22 +58,19 @@ pub(crate) struct TakeoverOffer {
 pub(crate) struct TakeoverCapacity {
     pub(crate) room_bytes: u64,
     pub(crate) has_redis: bool,
-    /// `None` without a Redis. An older version does not send it, and would count adopted rollups twice.
-    #[serde(default)]
+    /// `None` without a Redis.
     pub(crate) announced: Option<AnnouncedStore>,
     /// The segments that are complete on the receiver's disk.
     pub(crate) held: BTreeSet<SegmentId>,
-    /// See [`TakeoverService::retentions_ms`]. An older version does not send it.
-    #[serde(default)]
-    pub(crate) retentions_ms: Option<[i64; 3]>,
+    /// See [`TakeoverService::retentions_ms`].
+    pub(crate) retentions_ms: [i64; 3],
 }
 
 /// Tells the receiver that a broker's hosts and segments are its own from now on.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct AdoptionRequest {
     pub(crate) broker: u64,
-    /// `None` from an older version, which leaves its segments only in Redis.
-    pub(crate) whole_from: Option<WholeFrom>,
+    pub(crate) whole_from: WholeFrom,
 }
 
 /// Asks for the part of a segment that begins at `offset`.
@@ -95,7 +92,7 @@ impl TakeoverService {
             has_redis: self.store.has_redis(),
             announced: self.store.announced_in_redis(),
             held,
-            retentions_ms: Some(self.retentions_ms()),
+            retentions_ms: self.retentions_ms(),
         }
     }
 
@@ -137,15 +134,18 @@ impl TakeoverService {
         let AdoptionRequest { broker, whole_from } = request;
 
         // Hosts that have been away for a while are known to no other broker.
-        let hosts = self.peers.ask_one(broker, peers::HOSTS_PATH, Vec::new())?;
+        let hosts = self
+            .peers
+            .ask_one(broker, peers::HOSTS_PATH, Vec::new())
+            .map_err(|why| why.to_string())?;
         for info in peers::decode_hosts(&hosts)? {
             self.registry.restore(HostInfo { connected: false, ..info });
         }
 
-        if let Some(whole_from) = whole_from {
-            self.writes.hand_over(HandoverCommand::Adopt(broker, whole_from))?;
-            log::warn!("this broker has taken over the data of broker {broker}");
-        }
+        self.writes
+            .hand_over(HandoverCommand::Adopt(broker, whole_from))
+            .map_err(|why| why.to_string())?;
+        log::warn!("this broker has taken over the data of broker {broker}");
         Ok(())
     }
 
@@ -182,7 +182,10 @@ impl TakeoverService {
     }
 
     fn fetch_missing_segments(&self, from: u64) -> Result<(), String> {
-        let body = self.peers.ask_one(from, peers::SEGMENTS_PATH, Vec::new())?;
+        let body = self
+            .peers
+            .ask_one(from, peers::SEGMENTS_PATH, Vec::new())
+            .map_err(|why| why.to_string())?;
         let listings: Vec<SegmentListing> =
             serde_json::from_slice(&body).map_err(|why| why.to_string())?;
 
@@ -208,7 +211,10 @@ impl TakeoverService {
         loop {
             let request = PieceRequest { id, offset: incoming.bytes() };
             let request = serde_json::to_vec(&request).map_err(|why| why.to_string())?;
-            let body = self.peers.ask_one(from, peers::PIECE_PATH, request)?;
+            let body = self
+                .peers
+                .ask_one(from, peers::PIECE_PATH, request)
+                .map_err(|why| why.to_string())?;
 
             // Length and checksum are those of the whole segment, not of the piece.
             let too_short = "a chunk is shorter than its header";

@@ -12,9 +12,6 @@ use strobe_promql::Deadline;
 use strobe_store::redis::MirrorCounts;
 use strobe_store::{RetentionCut, StoreCounts};
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_vitals::*;
-
 /// A snapshot of one broker's health and load.
 ///
 /// The field names are a format: the dashboard reads them, and brokers of other versions send them. A new
@@ -81,7 +78,7 @@ pub(crate) struct VitalsReport {
     pub(crate) maintenance_failure: Option<String>,
     /// A sentence about the last client that has tried HTTP/2, if that was lately.
     pub(crate) grpc_advice: Option<String>,
-    /// Its `broker.alerts.send`. `None` from an older version.
+    /// Its `broker.alerts.send`.
     pub(crate) sends_notifications: Option<bool>,
     /// What a recent restore has lost.
     pub(crate) restore_gap: Option<String>,
@@ -91,11 +88,9 @@ pub(crate) struct VitalsReport {
     pub(crate) faults: Vec<ReportedFault>,
     #[serde(flatten)]
     pub(crate) saved: SavedTimes,
-    /// `None` from an older version.
     pub(crate) copy: Option<CopyStatus>,
-    /// `None` until it has sealed samples, and from an older version.
+    /// `None` until it has sealed samples.
     pub(crate) raw_samples: Option<RawSampleReach>,
-    /// `None` from an older version.
     pub(crate) disk: Option<DiskUse>,
     /// What is wrong with its outputs and aggregations.
     pub(crate) forwarding_troubles: Vec<String>,
@@ -124,8 +119,8 @@ pub(crate) struct ReportedCut {
 }
 
 impl From<RetentionCut> for ReportedCut {
-    fn from(RetentionCut { text, largest, is_ongoing }: RetentionCut) -> Self {
-        Self { text, largest, is_ongoing }
+    fn from(RetentionCut { note, largest, is_ongoing }: RetentionCut) -> Self {
+        Self { text: note.to_string(), largest, is_ongoing }
     }
 }
 
@@ -154,7 +149,7 @@ pub(crate) struct RawSampleReach {
     pub(crate) from_ms: i64,
     /// Whether it once had older ones, which are now in rollups only.
     pub(crate) has_expired: bool,
-    /// Where those rollups begin; `null` with a Redis, and from an older version.
+    /// Where those rollups begin; `null` with a Redis.
     pub(crate) rollups_from_ms: Option<i64>,
 }
 

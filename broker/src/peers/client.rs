@@ -1,5 +1,6 @@
 //! Sends requests to other brokers through the network loop, and hands each answer to the thread that waits for it.
 
+use super::PeerError;
 use super::host_list::decode_hosts;
 use super::protocol::{HOSTS_PATH, LIST_TIMEOUT_MS};
 use super::query::PeerQuery;
@@ -304,7 +305,12 @@ impl PeerClient {
     ///
     /// # Errors
     /// The member's own error, or that it does not answer.
-    pub fn ask_one(&self, to: u64, path: &'static str, body: Vec<u8>) -> Result<Vec<u8>, String> {
+    pub(crate) fn ask_one(
+        &self,
+        to: u64,
+        path: &'static str,
+        body: Vec<u8>,
+    ) -> Result<Vec<u8>, PeerError> {
         self.ask_while(to, path, body, || true)
     }
 
@@ -321,21 +327,23 @@ impl PeerClient {
         path: &'static str,
         body: Vec<u8>,
         is_wanted: impl Fn() -> bool,
-    ) -> Result<Vec<u8>, String> {
+    ) -> Result<Vec<u8>, PeerError> {
         // The time of asking does not matter here, because the wait below has its own limit.
         let mut round = RequestRound::new(self, path);
         if !round.ask(to, body, 0) {
-            return Err(format!("cannot query broker {to}: too many requests are pending"));
+            return Err(PeerError::Busy(to));
         }
 
         let mut waits = (0..ASK_ONE_WAITS).take_while(|_| is_wanted());
         let reply = waits
             .find_map(|_| round.receive(ASK_ONE_TIMEOUT / ASK_ONE_WAITS))
-            .ok_or_else(|| format!("broker {to} is not responding"))?;
+            .ok_or(PeerError::Silent(to))?;
         match reply.response {
             Some(ApiResponse { status: 200, body, .. }) => Ok(body),
-            Some(ApiResponse { body, .. }) => Err(String::from_utf8_lossy(&body).trim().to_owned()),
-            None => Err(format!("broker {to} is not connected")),
+            Some(ApiResponse { body, .. }) => {
+                Err(PeerError::Refused(String::from_utf8_lossy(&body).trim().to_owned()))
+            }
+            None => Err(PeerError::NotConnected(to)),
         }
     }
 
@@ -372,9 +380,9 @@ impl PeerClient {
         to: u64,
         path: &'static str,
         request: &impl Serialize,
-    ) -> Result<T, String> {
-        let body = serde_json::to_vec(request).map_err(|why| why.to_string())?;
-        serde_json::from_slice(&self.ask_one(to, path, body)?).map_err(|why| why.to_string())
+    ) -> Result<T, PeerError> {
+        let body = serde_json::to_vec(request)?;
+        serde_json::from_slice(&self.ask_one(to, path, body)?).map_err(PeerError::from)
     }
 
     /// Returns the addresses of the other members, by id.

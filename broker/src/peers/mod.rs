@@ -12,26 +12,26 @@
 //! 2 s, is left out, and the answer's warnings name it. One that has just stopped, and has a copy, is waited for.
 
 mod client;
+mod error;
 pub(crate) mod host_list;
 mod protocol;
 mod query;
+pub(crate) mod question;
 mod round;
 pub(crate) mod stand_ins;
 mod watched;
 
 pub use client::{BrokerAnswer, LETTERS_MAX, PeerClient, PeerRequest};
+pub(crate) use error::PeerError;
 pub(crate) use host_list::{decode_hosts, encode_hosts, newest};
 pub use protocol::{
     ADOPT_PATH, ASK_PATH, HOSTS_PATH, OFFER_PATH, PATH, PIECE_PATH, READS_PATH, SEGMENTS_PATH,
     SHARE_PATH, VERSIONS_PATH, VITALS_PATH,
 };
-pub(crate) use protocol::{AUDIT_PATH, FORWARD_PATH, LIST_TIMEOUT_MS, PROBE_PATH, PageQuestion};
+pub(crate) use protocol::{AUDIT_PATH, FORWARD_PATH, LIST_TIMEOUT_MS, PROBE_PATH};
 pub(crate) use protocol::{
     COPY_LOG_QUERY_PATH, COPY_PAGE_PATH, COPY_PUSH_KEYS_PATH, LOG_QUERY_PATH, LOG_TAIL_PATH,
     PING_PATH,
 };
 pub use query::PeerQuery;
 pub(crate) use round::PeerWatch;
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_peers::*;

@@ -1,27 +1,5 @@
 //! The paths at which brokers ask each other. Each feature has the handlers of its own.
 
-use serde::{Deserialize, Serialize};
-use strobe_store::{LabelQuestion, PageRequest};
-
-/// The body of a request to [`PATH`].
-#[derive(Serialize, Deserialize)]
-pub(crate) struct PageQuestion {
-    #[serde(flatten)]
-    pub(crate) wanted: PageRequest,
-    /// Asks only for label names or values. An older broker ignores this, and returns all series.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) labels: Option<LabelQuestion>,
-    /// Asks for the values of a rule's selector instead. An older broker ignores this, and returns a page.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) standing: Option<String>,
-    /// Asks for the open sections of some hosts instead. An older broker ignores this, and returns a page.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) end_search: Option<String>,
-    /// Whether the asker can tell the notice of late samples from a warning.
-    #[serde(default)]
-    pub(crate) knows_late_notice: bool,
-}
-
 /// Asks a broker for a page of what it has of a selection.
 pub const PATH: &str = "/peer/v1/page";
 /// Asks a broker for the hosts that it knows.

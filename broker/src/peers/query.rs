@@ -1,8 +1,9 @@
 //! Fetches, page by page, what the other brokers have of a query's selection.
 
 use super::client::PeerClient;
+use super::protocol::PATH;
 use super::protocol::STORED_DATA_PATHS;
-use super::protocol::{PATH, PageQuestion};
+use super::question::SampleQuestion;
 use super::round::{MemberReply, PeerWatch, RequestRound, SILENCE_MS};
 use super::stand_ins::DataLocations;
 use crate::system::broker_health::BrokerFault;
@@ -10,12 +11,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use strobe_promql::{
-    Deadline, PeerSelection, PeerSelectionResult, PeerSelector, QueryError, QueryLimits,
-};
+use strobe_promql::{Deadline, PeerSelection, PeerSelectionResult, PeerSelector, QueryError};
 use strobe_store::{
-    EndSearch, LabelMatcher, MatchOp, PageDepth, PageRequest, PeerParts, ScanLimits, Store,
-    TimeRange, newest_page,
+    EndSearch, NamedBroker, Note, PAGE_VERSION, PageDepth, PageRequest, PeerParts, ScanLimits,
+    Store, TimeRange,
 };
 use strobe_wire::message::ApiResponse;
 
@@ -81,11 +80,11 @@ impl PeerSelector for PeerQuery {
         let mut on_body = |_, body: &[u8]| {
             let next = on_answer(body);
             finished += usize::from(next.is_none());
-            Ok(next.map(standing_request))
+            Ok(next.map(|next| SampleQuestion::Standing(next).encode()))
         };
-        let mut on_failure = |id, why| store.note(format!("{why}: {}", store.missing_of(id)));
+        let mut on_failure = |broker, why: &str| note_missing(store, broker, why);
 
-        let request = standing_request(question.to_owned());
+        let request = SampleQuestion::Standing(question.to_owned()).encode();
         self.ask_members(PATH, &request, deadline, &mut on_failure, &mut on_body)?;
         self.warn_of_members(store);
         Ok(Some(finished))
@@ -103,15 +102,15 @@ impl PeerQuery {
     }
 
     /// Returns the warnings that every answer needs. Call it after reading the members, one of which may just have left.
-    pub(crate) fn warnings(&self) -> Vec<String> {
+    pub(crate) fn warnings(&self) -> Vec<Note> {
         if self.is_catching_up && !self.client.health.has(BrokerFault::Left) {
             return vec![
-                if self.client.awaits_join() { NOT_JOINED } else { CATCHING_UP }.to_owned(),
+                if self.client.awaits_join() { NOT_JOINED } else { CATCHING_UP }.to_owned().into(),
             ];
         }
         let members = self.brokers_for(PATH);
         let mut warnings = self.locations.warnings(&members, &self.silent());
-        warnings.extend(self.health_warning.clone());
+        warnings.extend(self.health_warning.clone().map(Note::from));
         warnings
     }
 
@@ -123,9 +122,8 @@ impl PeerQuery {
 
     /// Adds to a search what the members have, or their copies.
     pub(crate) fn join_end_search(&self, search: &mut EndSearch, deadline: Deadline<'_>) {
-        let request = search.question().and_then(|question| {
-            serde_json::to_vec(&PageQuestion { end_search: Some(question), ..empty_question() })
-        });
+        let request =
+            search.question().map(|question| SampleQuestion::EndSearch(question).encode());
         let mut on_answer = |_, body: &[u8]| {
             search.add_answer(body);
             Ok(None)
@@ -155,13 +153,13 @@ impl PeerQuery {
     ) -> Result<SelectionAttempt, QueryError> {
         let PeerSelection { matchers, range, depth, limits, labels } = selection;
         let matchers = matchers.to_vec();
-        let (version, shares) = (newest_page(), store.redis_store_id().is_some());
+        let (version, shares) = (PAGE_VERSION, store.redis_store_id().is_some());
 
         // A member that reached the limit would count as failed. The size of a page bounds its work, and the limit
         // is checked here as the pages arrive.
         let page_limits =
             ScanLimits { samples_max: limits.samples_max.max(PAGE_SAMPLES_MIN), ..limits };
-        let wanted = PageRequest {
+        let mut wanted = PageRequest {
             matchers,
             range,
             depth,
@@ -170,9 +168,11 @@ impl PeerQuery {
             version,
             shares,
         };
-        let mut question = PageQuestion { wanted, labels: labels.cloned(), ..empty_question() };
-        let encode = |question: &PageQuestion| serde_json::to_vec(question).unwrap_or_default();
-        let first_request = encode(&question);
+        let encode = |wanted: &PageRequest| match labels {
+            Some(labels) => SampleQuestion::Labels(wanted.clone(), labels.clone()).encode(),
+            None => SampleQuestion::Page(wanted.clone()).encode(),
+        };
+        let first_request = encode(&wanted);
 
         let parts = PeerParts::new(range, matches!(depth, PageDepth::Rolled(_)));
         let addresses = self.brokers_for(PATH);
@@ -181,28 +181,31 @@ impl PeerQuery {
             if parts.check_room(&limits).is_err() {
                 return Ok(None);
             }
-            let page = parts.take(body)?;
-            let address = addresses.get(&from).map_or("", String::as_str);
+            let page = parts.take(body).map_err(|why| why.to_string())?;
             for note in page.notes {
-                store.note(format!("broker {from} ({address}): {note}"));
+                let broker = NamedBroker {
+                    id: from,
+                    address: addresses.get(&from).cloned().unwrap_or_default(),
+                };
+                store.note(Note::FromBroker { broker, note: Box::new(note) });
             }
             coarser_ms = coarser_ms.max(page.coarser_ms);
 
             // The member keeps nothing between pages. It is asked the same again, with the position that it gave.
-            question.wanted.next = page.next;
-            if question.wanted.next.is_none() {
+            wanted.next = page.next;
+            if wanted.next.is_none() {
                 unfinished.remove(&from);
                 return Ok(None);
             }
             unfinished.insert(from);
-            Ok(Some(encode(&question)))
+            Ok(Some(encode(&wanted)))
         };
 
         // A missing member does not fail the query. It becomes a warning in the answer.
         let mut failed = Vec::new();
-        let mut on_failure = |id, why: String| {
-            store.note(format!("{why}: {}", store.missing_of(id)));
-            failed.push(id);
+        let mut on_failure = |broker: NamedBroker, why: &str| {
+            failed.push(broker.id);
+            note_missing(store, broker, why);
         };
         self.ask_members(PATH, &first_request, deadline, &mut on_failure, &mut on_page)?;
         parts.check_room(&limits)?;
@@ -222,7 +225,7 @@ impl PeerQuery {
         path: &'static str,
         first_request: &[u8],
         deadline: Deadline<'_>,
-        on_failure: &mut dyn FnMut(u64, String),
+        on_failure: &mut dyn FnMut(NamedBroker, &str),
         on_answer: &mut dyn FnMut(u64, &[u8]) -> Result<Option<Vec<u8>>, String>,
     ) -> Result<(), QueryError> {
         let members = self.brokers_for(path);
@@ -230,8 +233,8 @@ impl PeerQuery {
         let mut fail = |id: u64, why: &str| {
             self.silent().insert(id);
             self.client.count_silent();
-            let address = members.get(&id).map_or("", String::as_str);
-            on_failure(id, format!("broker {id} ({address}) {}", self.locations.explain(id, why)));
+            let address = members.get(&id).cloned().unwrap_or_default();
+            on_failure(NamedBroker { id, address }, &self.locations.explain(id, why));
         };
 
         // A member that has failed once is skipped, or every selector of the query would wait for it again.
@@ -307,29 +310,9 @@ impl MemberTimeout {
     }
 }
 
-fn standing_request(question: String) -> Vec<u8> {
-    serde_json::to_vec(&PageQuestion { standing: Some(question), ..empty_question() })
-        .unwrap_or_default()
-}
-
-/// An older broker answers this selection in place of a question that it does not know. It matches nothing, so that
-/// costs little.
-fn empty_question() -> PageQuestion {
-    let equal = |value: &str| LabelMatcher {
-        name: "instance".into(),
-        op: MatchOp::Equal,
-        value: value.into(),
-    };
-    let wanted = PageRequest {
-        matchers: vec![equal("a"), equal("b")],
-        range: TimeRange { start_ms: 0, end_ms: 0 },
-        depth: PageDepth::Names,
-        limits: QueryLimits::usual().store(),
-        next: None,
-        version: newest_page(),
-        shares: true,
-    };
-    PageQuestion { wanted, labels: None, standing: None, end_search: None, knows_late_notice: true }
+fn note_missing(store: &Store, broker: NamedBroker, why: &str) {
+    let why = format!("{why}: {}", store.missing_of(broker.id));
+    store.note(Note::BrokerMissing { broker, why });
 }
 
 const NOT_JOINED: &str = "this broker was restored with --alone and has not joined its cluster: the data of the other brokers is missing";
@@ -364,7 +347,8 @@ mod tests {
         std::thread::scope(|scope| {
             let asker = scope.spawn(|| {
                 let mut warnings = Vec::new();
-                let mut warn = |_, why| warnings.push(why);
+                let mut warn =
+                    |broker: NamedBroker, why: &str| warnings.push(format!("{broker} {why}"));
                 let query = client.reach().unwrap();
                 query
                     .ask_members(
@@ -422,7 +406,7 @@ mod tests {
                 let mut answered = BTreeSet::new();
                 let mut on_answer =
                     |member, _: &[u8]| Ok(answered.insert(member).then_some(None).unwrap());
-                let mut on_failure = |_, why| panic!("{why}");
+                let mut on_failure = |_, why: &str| panic!("{why}");
                 query
                     .ask_members(
                         PATH,
@@ -461,7 +445,10 @@ mod tests {
 
             let (answered, warnings) = asker.join().unwrap();
             assert_eq!(answered, [2, 3].into());
-            assert!(warnings[0].contains("its copy on broker 3 answers"), "{warnings:?}");
+            assert!(
+                warnings[0].to_string().contains("its copy on broker 3 answers"),
+                "{warnings:?}"
+            );
         });
     }
 
@@ -475,7 +462,7 @@ mod tests {
             client.set_locations(DataLocations::default());
 
             for learns_members in [members_first, !members_first] {
-                assert_eq!(client.reach().unwrap().warnings(), [CATCHING_UP]);
+                assert_eq!(client.reach().unwrap().warnings(), [CATCHING_UP.to_owned().into()]);
                 if learns_members {
                     client.set_members(3, &[1, 3].map(|id| (id, format!("b{id}"))));
                 } else {
@@ -483,7 +470,7 @@ mod tests {
                         .set_locations(DataLocations { is_since_join: true, ..Default::default() });
                 }
             }
-            assert_eq!(client.reach().unwrap().warnings(), [""; 0]);
+            assert_eq!(client.reach().unwrap().warnings(), []);
         }
     }
 

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use strobe_cluster::kinds::copies::LostRange;
 use strobe_store::TimeRange;
+use strobe_store::{NamedBroker, Note};
 use strobe_wire::message::ApiRequest;
 use strobe_wire::utc::rfc3339;
 
@@ -68,20 +69,19 @@ impl DataLocations {
         &self,
         members: &BTreeMap<u64, String>,
         failed: &BTreeSet<u64>,
-    ) -> Vec<String> {
+    ) -> Vec<Note> {
         let removed =
             self.staying.iter().filter(|id| !members.contains_key(id)).chain(&self.recovering);
-        let removed = removed
-            .map(|id| format!("the data of broker {id} is being recovered, and may be missing"));
+        let removed = removed.map(|id| {
+            format!("the data of broker {id} is being recovered, and may be missing").into()
+        });
 
         let mut routes = lock(&self.late_routes).clone();
         routes.extend(&self.stand_ins);
         let inexact = routes.iter().filter(|(id, route)| !route.is_exact && !failed.contains(id)).filter_map(|(id, route)| {
-            Some(format!(
-                "broker {id} ({}) is not connected: its copy on broker {} answers, and may lack what it stored last",
-                members.get(id)?,
-                route.holder
-            ))
+            let broker = NamedBroker { id: *id, address: members.get(id)?.clone() };
+let why = format!("is not connected: its copy on broker {} answers, and may lack what it stored last", route.holder);
+Some(Note::BrokerMissing { broker, why })
         });
         removed.chain(inexact).collect()
     }

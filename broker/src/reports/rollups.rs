@@ -51,7 +51,7 @@ impl RollupWriter<'_> {
                     Ok(rows) => SAVE_ROLLUPS.execute(connection, rows)?,
                     Err(QueryError::Abandoned) => return Ok(()),
                     // The hour is not marked as done, so it is tried again.
-                    Err(why) if MemoryShortage::of(&why) == Some(MemoryShortage::Contended) => {
+                    Err(why @ QueryError::Memory { shortage: MemoryShortage::Contended, .. }) => {
                         return Err(MysqlError::Refused(why.to_string()));
                     }
                     // A metric that is over a query's limit must not hold up all others.

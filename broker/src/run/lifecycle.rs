@@ -10,7 +10,6 @@ use crate::cluster::run::{PlaneHandle, RAFT_FILE};
 use crate::copies;
 use crate::hosts::certificates::CertificateIssuer;
 use crate::hosts::check_service::{CheckMessage, CheckService};
-use crate::hosts::run::token_claims;
 use crate::logs;
 use crate::logs::ingest::demotion::{AccountScopes, ScopeWatcher};
 use crate::metrics::ingest::Ingest;
@@ -68,7 +67,7 @@ struct RecoveredState {
     ingest: Ingest,
     log_store: OpenedLogStore,
     /// What the store of samples had to skip.
-    damage: Vec<String>,
+    is_damaged: bool,
 }
 
 /// The recovered state, with the bound socket and the link, which may hold clients already.
@@ -104,7 +103,8 @@ impl RunningBroker {
             CertificateIssuer::new(Arc::clone(&authority), config.certificate_life_s);
         let ListeningState { recovered, network, link } =
             recover_and_listen(&config, &mut certificates)?;
-        let RecoveredState { registry, store, store_writer, ingest, log_store, damage } = recovered;
+        let RecoveredState { registry, store, store_writer, ingest, log_store, is_damaged } =
+            recovered;
         let NetworkSocket { socket, address, poll, waker } = network;
 
         // Services hold the sending ends of the queues. Each receiving end goes to its thread below.
@@ -136,7 +136,7 @@ impl RunningBroker {
             registry: registry.clone(),
             waker,
         };
-        let runs = copies::begin_run(&parts, &damage)?;
+        let runs = copies::begin_run(&parts, is_damaged)?;
         let settings = SettingsApplier::new(&parts.config, &parts.store, &parts.settings);
         let audit_log =
             AuditLog::open(&parts.config.dir).map_err(BrokerError::io("open the audit log"))?;
@@ -152,7 +152,6 @@ impl RunningBroker {
         sessions.set_commit_interval(parts.config.commit_ms);
         sessions.begin_at(store_writer.synced());
         sessions.set_admissions(admissions::start(&parts, &services.hosts)?);
-        sessions.follow_token_claims(token_claims::start(&parts)?);
         sessions.trust_dashboards(trusted_dashboards(&parts.config.settings).unwrap_or_default());
 
         let confirmed = services.storage.redis.confirmed.clone();
@@ -304,7 +303,7 @@ fn recover(config: &BrokerConfig, now_ms: i64) -> Result<RecoveredState, BrokerE
     let LoadedRegistry { registry, windows } = HostRegistry::load(&config.dir)?;
     let OpenedStore { store, writer: mut store_writer, mut recovery } =
         OpenedStore::open(store_config(config), now_ms)?;
-    store.retune_with_spare(is_retention_minimum(&config.settings), |_| {});
+    store.retune(|limits| limits.is_raw_retention_minimum = is_retention_minimum(&config.settings));
     redis::restore_log(config, &mut store_writer, &mut recovery, now_ms)?;
     for damage in &recovery.damage {
         log::warn!("skipped damaged data: {damage}");
@@ -322,7 +321,14 @@ fn recover(config: &BrokerConfig, now_ms: i64) -> Result<RecoveredState, BrokerE
         }
     }
     let log_store = logs::run::open_store(config)?;
-    Ok(RecoveredState { registry, store, store_writer, ingest, log_store, damage: recovery.damage })
+    Ok(RecoveredState {
+        registry,
+        store,
+        store_writer,
+        ingest,
+        log_store,
+        is_damaged: recovery.serious_damage.is_some(),
+    })
 }
 
 fn open_link(

@@ -15,7 +15,6 @@ use std::path::Path;
 ///
 /// # Errors
 /// Why the broker would not start, or could never use a file.
-#[doc(hidden)]
 pub fn check_named_files(config: &BrokerConfig) -> Result<Vec<String>, String> {
     let settings = &config.settings;
     let named = |key: &'static str| move |why: String| format!("{key}: {why}");

@@ -2,8 +2,9 @@
 //!
 //! The counter is `Relaxed`: it guards no other data.
 
+use crate::http::client::RequestError;
 use crate::system::clock::monotonic;
-use std::io::{self, Read};
+use std::io::Read;
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
@@ -37,7 +38,7 @@ impl ResponseBody {
         mut from: impl Read,
         limit: BodyLimit,
         deadline: Instant,
-    ) -> io::Result<Self> {
+    ) -> Result<Self, RequestError> {
         let mut body = Self {
             bytes: Vec::with_capacity(limit.usual_bytes + limit.usual_bytes / 8),
             charged: 0,
@@ -45,7 +46,7 @@ impl ResponseBody {
         loop {
             let count = from.by_ref().take(STEP_BYTES).read_to_end(&mut body.bytes)? as u64;
             if body.bytes.len() >= limit.bytes {
-                return Err(io::Error::other(TOO_LARGE));
+                return Err(RequestError::BodyTooLarge);
             }
             if count < STEP_BYTES {
                 return Ok(body);
@@ -58,12 +59,10 @@ impl ResponseBody {
                 *BUDGET_BYTES / 2
             };
             if HELD_BYTES.fetch_add(count, Ordering::Relaxed) > allowed {
-                return Err(io::Error::other(
-                    "the responses that are being read need too much memory",
-                ));
+                return Err(RequestError::NoMemory);
             }
             if monotonic() >= deadline {
-                return Err(io::ErrorKind::TimedOut.into());
+                return Err(RequestError::TimedOut);
             }
         }
     }
@@ -75,7 +74,6 @@ impl Drop for ResponseBody {
     }
 }
 
-pub(super) const TOO_LARGE: &str = "body size limit exceeded";
 /// A smaller body is never refused for want of memory.
 const STEP_BYTES: u64 = 128 << 10;
 static HELD_BYTES: AtomicU64 = AtomicU64::new(0);

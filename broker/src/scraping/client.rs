@@ -3,11 +3,12 @@
 //! Files with secrets and certificates are read for every request, so they can be replaced without a reload.
 
 pub(crate) use super::body::BodyLimit;
+use crate::http::client::RequestError;
 
 use super::body::ResponseBody;
 use crate::http::client::credentials::{self, SecretFiles};
 use crate::http::client::oauth2::{self, TokenAnswer};
-use crate::http::client::{BAD_URL, HttpRoute, TlsSettings, encode_form, parse_url, tls_config};
+use crate::http::client::{HttpRoute, TlsSettings, encode_form, parse_url, tls_config};
 use crate::system::clock::{monotonic, wall_ms};
 use crate::system::threads::lock;
 use flate2::read::MultiGzDecoder;
@@ -123,12 +124,11 @@ impl ConfiguredClient {
         &self,
         request: &OutgoingRequest<'_>,
         kept: &mut Option<KeptConnection>,
-    ) -> Result<ReceivedResponse, String> {
-        let response = ReceivedResponse::read(self.open(request, kept)?, request)
-            .map_err(|why| explain(why.into()))?;
+    ) -> Result<ReceivedResponse, RequestError> {
+        let response = ReceivedResponse::read(self.open(request, kept)?, request)?;
         let is_good =
             response.status == 200 || request.body.is_some() && response.status.is_success();
-        if is_good { Ok(response) } else { Err(response.status_text()) }
+        if is_good { Ok(response) } else { Err(RequestError::Status(response.status)) }
     }
 
     /// Returns a response of any status, with its body unread and without a limit.
@@ -136,9 +136,11 @@ impl ConfiguredClient {
         &self,
         request: &OutgoingRequest<'_>,
         kept: &mut Option<KeptConnection>,
-    ) -> Result<Response<Body>, String> {
+    ) -> Result<Response<Body>, RequestError> {
         let config = self.http.settings();
-        let secret_headers = self.secret_headers(request.url, request.deadline)?;
+        let secret_headers = self
+            .secret_headers(request.url, request.deadline)
+            .map_err(RequestError::Credentials)?;
         self.follow(
             RequestHop { config, request, uri: parse_url(request.url)?, secret_headers },
             kept,
@@ -172,7 +174,7 @@ impl ConfiguredClient {
         &self,
         mut hop: RequestHop<'_>,
         kept: &mut Option<KeptConnection>,
-    ) -> Result<Response<Body>, String> {
+    ) -> Result<Response<Body>, RequestError> {
         for _ in 0..REDIRECTS_MAX {
             let response = self.round_trip(&hop, kept)?;
             let status = response.status().as_u16();
@@ -185,7 +187,7 @@ impl ConfiguredClient {
             }
 
             let next = url::Url::parse(&hop.uri.to_string()).and_then(|base| base.join(location));
-            let next = parse_url(next.map_err(|why| format!("invalid redirect: {why}"))?.as_str())?;
+            let next = parse_url(next.map_err(RequestError::InvalidRedirect)?.as_str())?;
             if next.host() != hop.uri.host()
                 || next.scheme() != hop.uri.scheme() && next.scheme_str() == Some("http")
             {
@@ -193,18 +195,20 @@ impl ConfiguredClient {
             }
             hop.uri = next;
         }
-        Err(format!("stopped after {REDIRECTS_MAX} redirects"))
+        Err(RequestError::TooManyRedirects(REDIRECTS_MAX))
     }
 
     fn round_trip(
         &self,
         hop: &RequestHop<'_>,
         kept: &mut Option<KeptConnection>,
-    ) -> Result<Response<Body>, String> {
-        let proxy = credentials::proxy_for(self, hop.config, &hop.uri)?;
+    ) -> Result<Response<Body>, RequestError> {
+        let proxy = credentials::proxy_for(self, hop.config, &hop.uri)
+            .map_err(RequestError::Credentials)?;
         let tls = HttpRoute::needs_tls(proxy.as_ref(), &hop.uri)
             .then(|| self.tls(hop.config.section("tls_config")))
-            .transpose()?;
+            .transpose()
+            .map_err(RequestError::Credentials)?;
         let server = hop.uri.authority().map_or("", |it| it.as_str());
         let digest =
             xxh3_64_with_seed(server.as_bytes(), tls.as_ref().map_or(self.id, |it| it.digest));
@@ -216,7 +220,7 @@ impl ConfiguredClient {
                     *kept = Some(old);
                     return Ok(response);
                 }
-                Err(why @ ureq::Error::Timeout(_)) => return Err(explain(why)),
+                Err(why @ ureq::Error::Timeout(_)) => return Err(why.into()),
                 Err(_) => {}
             }
         }
@@ -236,7 +240,7 @@ impl ConfiguredClient {
             None => HttpRoute::new(proxy, tls.map(|it| it.settings)),
         };
         let agent = route.into_pooling_agent(options);
-        let response = hop.run(&agent).map_err(explain)?;
+        let response = hop.run(&agent)?;
         *kept = Some(KeptConnection { agent, digest });
         Ok(response)
     }
@@ -273,19 +277,26 @@ impl ConfiguredClient {
             };
             let secret_headers =
                 BTreeMap::from_iter(login.map(|it| ("authorization".to_owned(), it)));
-            let response = self.follow(
-                RequestHop { config, request, uri: parse_url(request.url)?, secret_headers },
-                &mut None,
-            )?;
+            let response = self
+                .follow(
+                    RequestHop {
+                        config,
+                        request,
+                        uri: parse_url(request.url).map_err(|why| why.to_string())?,
+                        secret_headers,
+                    },
+                    &mut None,
+                )
+                .map_err(|why| why.to_string())?;
             let response =
-                ReceivedResponse::read(response, request).map_err(|why| explain(why.into()))?;
+                ReceivedResponse::read(response, request).map_err(|why| why.to_string())?;
             let json = response
                 .status
                 .is_success()
                 .then(|| serde_json::from_slice(&response.body.bytes).unwrap_or(Value::Null));
             Ok(TokenAnswer {
                 status: response.status,
-                json: json.ok_or_else(|| response.status_text()),
+                json: json.ok_or_else(|| RequestError::Status(response.status).to_string()),
             })
         };
         let token = oauth2::fetch_token(self, config, wall_ms(), &post);
@@ -352,7 +363,7 @@ impl ReceivedResponse {
         }
     }
 
-    fn read(response: Response<Body>, request: &OutgoingRequest<'_>) -> io::Result<Self> {
+    fn read(response: Response<Body>, request: &OutgoingRequest<'_>) -> Result<Self, RequestError> {
         let status = response.status();
         let content_type = header(&response, "content-type").to_owned();
         let date =
@@ -370,22 +381,10 @@ impl ReceivedResponse {
             body: ResponseBody::read(from, request.limit, request.deadline)?,
         })
     }
-
-    fn status_text(&self) -> String {
-        format!("server returned HTTP status {}", self.status)
-    }
 }
 
 fn header<'r>(response: &'r Response<Body>, name: &str) -> &'r str {
     response.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
-}
-
-pub(super) fn explain(error: ureq::Error) -> String {
-    match error {
-        ureq::Error::BadUri(_) => BAD_URL.to_owned(),
-        ureq::Error::Timeout(_) => "timed out".to_owned(),
-        other => tls_config::with_advice(other.into_io().to_string()),
-    }
 }
 
 const REDIRECTS_MAX: usize = 10;

@@ -121,7 +121,7 @@ impl SearchAttempt<'_> {
         if !earlier.is_empty() {
             let markers = self.stale_markers(&earlier).map_err(|why| why.to_string())?;
             if !markers.is_empty() {
-                self.context.writes.store_recorded(markers)?;
+                self.context.writes.store_recorded(markers).map_err(|why| why.to_string())?;
             }
         }
         Ok(SearchProgress::Done)

@@ -1,10 +1,11 @@
 //! One scrape, and what a target keeps from one to the next.
 
 use super::ScrapeService;
-use super::body::{BodyLimit, TOO_LARGE};
+use super::body::BodyLimit;
 use super::client::{KeptConnection, OutgoingRequest, ReceivedResponse};
 use super::left_over_series::{LeftOverSearch, SearchCause, SearchContext, SearchProgress};
 use super::plan::{JobOrigin, PlannedTarget};
+use crate::http::client::RequestError;
 use crate::metrics::scrape_buffer::ScrapedValue;
 use crate::metrics::series_limits::SeriesHash;
 use crate::system::clock::{monotonic, wall_ms};
@@ -15,7 +16,7 @@ use std::time::Duration;
 use strobe_formats::prometheus_text::BoundLabel;
 use strobe_scrape::cache::{ScrapeContent, ScrapeCounts, SeriesCache};
 use strobe_scrape::exposition::{ExpositionReader, MetricMetadata, excerpt};
-use strobe_scrape::label_limits::{LabelLimit, excess, narrowed};
+use strobe_scrape::label_limits::{excess, narrowed};
 use strobe_scrape::target::ScrapeTarget;
 use strobe_wire::schema::STALE;
 
@@ -69,6 +70,25 @@ pub(super) enum ConnectionUse {
     Close,
     /// No worker is free, so the scrape fails at once.
     Refuse,
+}
+
+/// Why a target has given no response.
+#[derive(Debug, thiserror::Error)]
+enum ScrapeError {
+    #[error(transparent)]
+    Request(#[from] RequestError),
+    #[error("{0}. {UNVERIFIED_KUBELET}")]
+    UnverifiedKubelet(RequestError),
+    #[error("not scraped: the target has {0}")]
+    TargetLabels(String),
+    #[error("target_limit exceeded ({count} targets, and the limit is {limit})")]
+    TargetLimit { count: usize, limit: usize },
+    #[error("not tried again: too many scrapes are in progress")]
+    Busy,
+    #[error("{NOT_ITS_POD}")]
+    NotItsPod,
+    #[error("{0}")]
+    PodStates(String),
 }
 
 impl TargetSlot {
@@ -125,12 +145,11 @@ impl DueScrape {
 
     fn scrape(&self, service: &ScrapeService, connection: ConnectionUse) {
         let job = &self.planned.pool.job;
-        let label_limit = |count| service.writes.exceeded_label_limit(count);
         let started_at = monotonic();
 
         // A target whose own labels are too many still needs an `up`, or no alert could fire for it.
         let target = self.planned.target();
-        let own_excess = excess(&target.report_labels("up"), &label_limit);
+        let own_excess = excess(&target.report_labels("up"));
         let narrowed = own_excess
             .is_some()
             .then(|| ScrapeTarget { labels: narrowed(&target.labels), ..target.clone() });
@@ -145,7 +164,7 @@ impl DueScrape {
             ScrapeState::new(service, target, narrowed.clone())
         });
         let response = match own_excess {
-            Some(excess) => Err(format!("not scraped: the target has {excess}")),
+            Some(excess) => Err(ScrapeError::TargetLabels(excess)),
             None => self.respond(service, state, connection),
         };
         state.connection.take_if(|_| connection != ConnectionUse::Keep || response.is_err());
@@ -159,20 +178,20 @@ impl DueScrape {
             .and_then(|it| job.protobuf_as_text(&it.content_type, &it.body.bytes));
         let mut counts = ScrapeCounts::default();
         let mut metadata = lock(&self.planned.slot.status).metadata.clone();
-        let content = response.as_ref().map_err(String::clone).and_then(|response| {
+        let content = response.as_ref().map_err(ToString::to_string).and_then(|response| {
             let text =
                 translated.as_ref().map(Result::as_ref).transpose().map_err(ToString::to_string)?;
             let body = text.map_or(response.body.bytes.as_slice(), String::as_bytes);
             let reader = ExpositionReader::new(job, &response.content_type, body);
             let content = state
                 .cache
-                .read(job, target, reader.clone(), &label_limit, &mut counts)
+                .read(job, target, reader.clone(), &mut counts)
                 .map_err(|why| why.to_string())?;
             metadata = Some(service.shared_metadata(content.metadata_digest, &reader));
             state.usual_bytes = body_bytes;
             Ok(content)
         });
-        let error = self.error_of(content.as_ref(), &label_limit);
+        let error = self.error_of(content.as_ref());
         let content = content.unwrap_or_else(|_| state.end_series());
 
         let duration = monotonic() - started_at;
@@ -184,7 +203,11 @@ impl DueScrape {
             counts.new_series as f64,
             target.timeout_ms as f64 / 1000.0,
             job.limits.samples.unwrap_or(0) as f64,
-            if error.as_deref() == Some(TOO_LARGE) { -1.0 } else { body_bytes as f64 },
+            if matches!(response, Err(ScrapeError::Request(RequestError::BodyTooLarge))) {
+                -1.0
+            } else {
+                body_bytes as f64
+            },
         ];
         let warning =
             self.store(service, state, &content, report).or_else(|| state.page_warning.take());
@@ -199,23 +222,17 @@ impl DueScrape {
         };
     }
 
-    fn error_of(
-        &self,
-        content: Result<&ScrapeContent<'_, SeriesHash>, &String>,
-        label_limit: LabelLimit<'_>,
-    ) -> Option<String> {
+    fn error_of(&self, content: Result<&ScrapeContent<'_, SeriesHash>, &String>) -> Option<String> {
         match content {
-            Ok(content) => {
-                content.oversized.first().map(|line| self.explain_oversized(line, label_limit))
-            }
+            Ok(content) => content.oversized.first().map(|line| self.explain_oversized(line)),
             Err(why) => Some(why.clone()),
         }
     }
 
-    fn explain_oversized(&self, line: &[u8], label_limit: LabelLimit<'_>) -> String {
+    fn explain_oversized(&self, line: &[u8]) -> String {
         let job = &self.planned.pool.job;
         let labels = job.series_labels(self.planned.target(), line, BoundLabel::default());
-        let excess = labels.ok().flatten().and_then(|labels| excess(&labels, label_limit));
+        let excess = labels.ok().flatten().and_then(|labels| excess(&labels));
         let excess = excess.as_deref().unwrap_or("too many labels");
         format!("a series has {excess}, so it is not stored: {}", excerpt(line))
     }
@@ -233,20 +250,21 @@ impl DueScrape {
         service: &ScrapeService,
         state: &mut ScrapeState,
         connection: ConnectionUse,
-    ) -> Result<ReceivedResponse, String> {
+    ) -> Result<ReceivedResponse, ScrapeError> {
         match (self.planned.pool.origin, &service.pod_states) {
             (JobOrigin::PodStates, Some(states)) if connection != ConnectionUse::Refuse => {
-                let page = states.page()?;
+                let page = states.page().map_err(ScrapeError::PodStates)?;
                 state.page_warning = page.warning;
                 Ok(ReceivedResponse::of_page(page.text))
             }
             (JobOrigin::Confined, _) if !self.planned.is_at_its_pod() => {
-                Err(NOT_ITS_POD.to_owned())
+                Err(ScrapeError::NotItsPod)
             }
-            _ => self.fetch(state, connection).map_err(|why| {
-                let is_unverified =
-                    why.contains("invalid peer certificate") && self.planned.is_kubelet();
-                if is_unverified { format!("{why}. {UNVERIFIED_KUBELET}") } else { why }
+            _ => self.fetch(state, connection).map_err(|why| match why {
+                ScrapeError::Request(why) if why.is_untrusted() && self.planned.is_kubelet() => {
+                    ScrapeError::UnverifiedKubelet(why)
+                }
+                other => other,
             }),
         }
     }
@@ -255,17 +273,14 @@ impl DueScrape {
         &self,
         state: &mut ScrapeState,
         connection: ConnectionUse,
-    ) -> Result<ReceivedResponse, String> {
+    ) -> Result<ReceivedResponse, ScrapeError> {
         let pool = &self.planned.pool;
         let target = self.planned.target();
         if let Some(limit) = pool.job.limits.targets.filter(|limit| pool.active.len() > *limit) {
-            return Err(format!(
-                "target_limit exceeded ({} targets, and the limit is {limit})",
-                pool.active.len()
-            ));
+            return Err(ScrapeError::TargetLimit { count: pool.active.len(), limit });
         }
         if connection == ConnectionUse::Refuse {
-            return Err("not tried again: too many scrapes are in progress".to_owned());
+            return Err(ScrapeError::Busy);
         }
 
         // A late start shortens the timeout, or a hanging target would fall further behind each time.
@@ -288,7 +303,7 @@ impl DueScrape {
                 usual_bytes: state.usual_bytes,
             },
         };
-        pool.client.send(&request, &mut state.connection)
+        Ok(pool.client.send(&request, &mut state.connection)?)
     }
 
     /// Returns what was not stored, if anything.

@@ -16,6 +16,7 @@ use super::write_pipeline::{BootProgress, WritePipeline};
 use crate::metrics::ingest::{FrameVerdict, HostBoot, Ingest, PeerCredentials, SessionId};
 use crate::metrics::live_feed::{FeedUpdate, LiveFeed};
 use crate::metrics::writer::{UnstoredFrames, WriteItem};
+use crate::sessions::error::SessionError;
 use crate::settings::durability::Durability;
 use crate::storage::host_events::{DEPARTURE, HostEvent, STOPPED};
 use crate::storage::registry::{HostRegistry, HostRename};
@@ -83,16 +84,14 @@ impl AgentSessions {
         conn: ConnId,
         hello: &Hello,
         now_ms: i64,
-    ) -> Result<AdmittedHello, String> {
+    ) -> Result<AdmittedHello, SessionError> {
         // The fingerprint lets ingest tell a restarted agent from another one that claims the same host id.
-        let host = connections.subject(conn).ok_or("no certificate")?.host;
-        let certificate = link.certificate(conn).ok_or("no certificate")?;
+        let host = connections.subject(conn).ok_or(SessionError::NoCertificate)?.host;
+        let certificate = link.certificate(conn).ok_or(SessionError::NoCertificate)?;
 
         let session = SessionId(self.next_session);
-        let accepted = self
-            .ingest
-            .hello(session, PeerCredentials { host, certificate }, hello, now_ms)
-            .map_err(|refusal| refusal.to_string())?;
+        let accepted =
+            self.ingest.hello(session, PeerCredentials { host, certificate }, hello, now_ms)?;
         self.next_session += 1;
         if let Some(ack_delay) = hello.ack_delay_max() {
             link.delay_acks(conn, ack_delay);
@@ -163,7 +162,7 @@ impl AgentSessions {
         connections: &mut ConnectionTable,
         address: StreamAddress,
         default_class: Durability,
-    ) -> Result<(), String> {
+    ) -> Result<(), SessionError> {
         // A replay has no hello of its own: it inherits from the live session of its connection.
         let live = connections.streams_of(address.conn).find_map(|stream| match stream.role {
             StreamRole::Agent(session) if self.live.contains_key(&session) => Some(session),
@@ -174,11 +173,11 @@ impl AgentSessions {
 
         let stream = connections.stream_mut(address)?;
         if !matches!(stream.role, StreamRole::Unassigned) {
-            return Err("one stream was opened for two purposes".to_owned());
+            return Err(SessionError::StreamReused);
         }
 
         let session = SessionId(self.next_session);
-        self.ingest.replay_begins(session, live).map_err(|refusal| refusal.to_string())?;
+        self.ingest.replay_begins(session, live)?;
         self.next_session += 1;
         stream.role = StreamRole::Replay(session);
         stream.class = class;
@@ -194,8 +193,8 @@ impl AgentSessions {
         pipeline: &mut WritePipeline,
         session: SessionId,
         schema: Schema,
-    ) -> Result<CheckedSchema, String> {
-        let id = self.ingest.schema(session, &schema).map_err(|refusal| refusal.to_string())?;
+    ) -> Result<CheckedSchema, SessionError> {
+        let id = self.ingest.schema(session, &schema)?;
         let checked = CheckedSchema { id, schema: Arc::new(schema) };
         self.enforce_labels(session, &checked);
         pipeline.push_schema(checked.clone());
@@ -207,10 +206,10 @@ impl AgentSessions {
         pipeline: &mut WritePipeline,
         session: SessionId,
         checked: CheckedSchema,
-    ) -> Result<(), String> {
+    ) -> Result<(), SessionError> {
         let accepted =
             self.ingest.checked_schema(session, checked.id, checked.schema.columns.len());
-        accepted.map_err(|refusal| refusal.to_string())?;
+        accepted?;
 
         self.enforce_labels(session, &checked);
 
@@ -226,17 +225,14 @@ impl AgentSessions {
         stream: &StreamState,
         opened: Result<SharedFrame, FrameError>,
         now_ms: i64,
-    ) -> Result<(), String> {
+    ) -> Result<(), SessionError> {
         let session = stream.session()?;
         if stream.reader.has_batches() && !stream.is_replay() && self.batching.insert(session) {
             self.ingest.expect_batches(session);
         }
 
-        let frame = self.ingest.count_opened(opened).map_err(|refusal| refusal.to_string())?;
-        let verdict = self
-            .ingest
-            .check_frame(session, &frame.view(), now_ms)
-            .map_err(|refusal| refusal.to_string())?;
+        let frame = self.ingest.count_opened(opened)?;
+        let verdict = self.ingest.check_frame(session, &frame.view(), now_ms)?;
 
         // A duplicate is owed an acknowledgement too, or its agent would keep it.
         let sender = self.ingest.sender(session);

@@ -12,15 +12,15 @@
 use super::cluster_link::ClusterLink;
 use super::enrolment::EnrolmentService;
 use super::stream::{OutgoingMessage, StreamAddress};
+use crate::cluster::join_request::JoiningBroker;
 use crate::cluster::{PlaneCommand, join_hash};
 use crate::hosts::certificates::EnrolmentRequest;
 use crate::hosts::certificates::claimant;
+use crate::sessions::error::SessionError;
 use crate::storage::registry::HostRegistry;
 use crate::storage::tokens::TokenHash;
 use std::collections::BTreeMap;
 use std::fmt::Display;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use strobe_cluster::ProposalOutcome;
 use strobe_cluster::kinds::{EncodedCommand, members, tokens};
 use strobe_wire::message::ControlMessage;
@@ -30,15 +30,6 @@ use strobe_wire::message::ControlMessage;
 pub(super) struct PendingAgreements {
     waiting: BTreeMap<u64, (StreamAddress, AgreementStep)>,
     next_ticket: u64,
-    /// Whether every member supports [`tokens::CLAIMS`].
-    pub(super) may_claim: Arc<AtomicBool>,
-}
-
-/// A broker that asks to join.
-#[derive(Debug)]
-pub(super) struct JoiningBroker {
-    pub(super) address: String,
-    pub(super) disk: u64,
 }
 
 #[derive(Debug)]
@@ -57,12 +48,9 @@ impl PendingAgreements {
         request: EnrolmentRequest,
         registry: &HostRegistry,
         now_ms: i64,
-    ) -> Result<(), String> {
+    ) -> Result<(), SessionError> {
         let TokenHash(hash) = TokenHash::of(&request.secret);
-        let command = match self.may_claim.load(Relaxed) {
-            true => tokens::TokenChange::claim(hash, claimant(&request, registry), now_ms),
-            false => tokens::TokenChange::redeem(hash, now_ms),
-        };
+        let command = tokens::TokenChange::claim(hash, claimant(&request, registry), now_ms);
         self.propose(cluster, address, AgreementStep::RedeemForEnrolment(request), command)
     }
 
@@ -74,7 +62,7 @@ impl PendingAgreements {
         secret: &[u8],
         broker: JoiningBroker,
         now_ms: i64,
-    ) -> Result<(), String> {
+    ) -> Result<(), SessionError> {
         let command = tokens::TokenChange::redeem(join_hash(secret), now_ms);
         self.propose(cluster, address, AgreementStep::RedeemForJoin(broker), command)
     }
@@ -87,7 +75,7 @@ impl PendingAgreements {
         ticket: u64,
         outcome: ProposalOutcome,
         now_ms: i64,
-    ) -> Result<Option<OutgoingMessage>, String> {
+    ) -> Result<Option<OutgoingMessage>, SessionError> {
         let Some((address, step)) = self.waiting.remove(&ticket) else { return Ok(None) };
 
         let message = match (step, outcome) {
@@ -121,12 +109,12 @@ impl PendingAgreements {
         address: StreamAddress,
         step: AgreementStep,
         command: EncodedCommand,
-    ) -> Result<(), String> {
+    ) -> Result<(), SessionError> {
         // These clients have no certificate yet, so they get only a small share of the plane's queue.
         let ticket = self.next_ticket;
         let is_full = WAITING_MAX <= self.waiting.len();
         if is_full || !cluster.send_to_plane(PlaneCommand::Propose(ticket, command)) {
-            return Err("too many enrolments are pending; try again later".to_owned());
+            return Err(SessionError::EnrolmentsPending);
         }
 
         self.next_ticket += 1;

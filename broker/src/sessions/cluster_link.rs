@@ -197,7 +197,7 @@ impl ClusterLink {
         if *why == CloseReason::Distrust(DistrustReason::BrokerForeign) {
             peer.foreign_at = Some(now);
         }
-        if !why.is_port_closed() {
+        if *why != CloseReason::PortClosed {
             return;
         }
 

@@ -4,6 +4,7 @@
 use super::connections::{ConnectionState, ConnectionTable};
 use super::stream::StreamAddress;
 use crate::hosts::certificates::{CertificateIssuer, EnrolmentRequest};
+use crate::sessions::error::SessionError;
 use crate::storage::registry::HostRegistry;
 use strobe_wire::link::{ConnId, LinkError, QuicLink};
 use strobe_wire::message::ControlMessage;
@@ -53,8 +54,8 @@ impl EnrolmentService {
         connection: &ConnectionState,
         address: StreamAddress,
         now_s: u64,
-    ) -> Result<(), String> {
-        let subject = connection.subject.ok_or("no certificate")?;
+    ) -> Result<(), SessionError> {
+        let subject = connection.subject.ok_or(SessionError::NoCertificate)?;
         self.issuer.watch(address, subject, connection.expires_s, now_s);
 
         // A later revocation has to cover this certificate, whichever broker signed it.
@@ -69,9 +70,11 @@ impl EnrolmentService {
         address: StreamAddress,
         csr: &[u8],
         now_s: u64,
-    ) -> Result<ControlMessage, String> {
-        let subject = connection.subject.ok_or("no certificate")?;
-        self.issuer.renew(address, csr, self.registry.standing(subject.host), now_s)
+    ) -> Result<ControlMessage, SessionError> {
+        let subject = connection.subject.ok_or(SessionError::NoCertificate)?;
+        self.issuer
+            .renew(address, csr, self.registry.standing(subject.host), now_s)
+            .map_err(SessionError::Renewal)
     }
 
     /// Gives the link a new certificate of this broker if one is due.

@@ -37,10 +37,6 @@ pub struct InlineLogWriter {
     writer: LogWriteLoop,
 }
 
-// The released type had these traits. Only a labeler lacks them, and this writer has none.
-impl std::panic::UnwindSafe for InlineLogWriter {}
-impl std::panic::RefUnwindSafe for InlineLogWriter {}
-
 impl LogRelay {
     pub(crate) fn new(ingest: LogIngest, waker: Option<Arc<Waker>>) -> Self {
         Self { ingest, replies: Arc::default(), waker }

@@ -19,6 +19,7 @@
 use super::clocks::WrongClocks;
 use super::stream::StreamAddress;
 use crate::logs::LogReply;
+use crate::sessions::error::SessionError;
 use bytes::Bytes;
 use foldhash::HashMap;
 use std::collections::VecDeque;
@@ -141,10 +142,10 @@ impl LogSessions {
         address: StreamAddress,
         compressed: Bytes,
         clocks: &WrongClocks,
-    ) -> Result<(), String> {
+    ) -> Result<(), SessionError> {
         let session = self.streams.get_mut(&address).ok_or("the log stream is closed")?;
         if session.replies.len() >= UNANSWERED_MAX {
-            return Err(format!("more than {UNANSWERED_MAX} log batches are unanswered"));
+            return Err(SessionError::BatchesUnanswered(UNANSWERED_MAX));
         }
 
         let ticket = LogTicket {

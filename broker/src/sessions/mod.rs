@@ -49,6 +49,7 @@ mod cluster_link;
 mod config_rollout;
 mod connections;
 mod enrolment;
+mod error;
 mod fallback;
 mod feeds;
 mod host_router;
@@ -65,11 +66,8 @@ mod write_pipeline;
 
 pub use crate::cluster::run::ClusterLinkParts;
 pub use crate::hosts::session_counts::{PeerCounts, SessionCounts};
-#[doc(hidden)]
 pub use crate::logs::LogReply;
-#[doc(hidden)]
 pub use log_relay::{AnsweredLogBatch, InlineLogWriter, LogRelay};
-#[doc(hidden)]
 pub use log_sessions::{LogTicket, ReceivedLogBatch};
 pub use peer_questions::PeerAnswer;
 pub use server::{IncomingRequest, SessionParts, SessionServer};

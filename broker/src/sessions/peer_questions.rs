@@ -6,6 +6,7 @@
 
 use super::connections::ConnectionTable;
 use super::stream::{StreamAddress, StreamEnd, StreamRole, StreamState};
+use crate::sessions::error::SessionError;
 use std::collections::{BTreeMap, VecDeque};
 use strobe_wire::message::{ApiRequest, ApiResponse, ControlMessage};
 
@@ -56,9 +57,9 @@ impl PeerQuestions {
         &mut self,
         stream: &mut StreamState,
         response: ApiResponse,
-    ) -> Result<(), String> {
+    ) -> Result<(), SessionError> {
         let StreamRole::PeerQuestion { ticket } = stream.role else {
-            return Err("a response without a request".to_owned());
+            return Err(SessionError::Protocol("a response without a request"));
         };
 
         // Without its role, the stream cannot deliver a second response.

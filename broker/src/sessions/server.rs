@@ -33,6 +33,7 @@ use crate::hosts::session_counts::{PeerCounts, SessionCounts};
 use crate::metrics::ingest::Ingest;
 use crate::metrics::live_feed::LiveFeed;
 use crate::metrics::writer::{WindowCheckpoint, WriteCommand, WriteEvent};
+use crate::sessions::error::SessionError;
 use crate::settings::durability::DurabilityClasses;
 use crate::storage::registry::HostRegistry;
 use crate::storage::remote_config::HostQuestion;
@@ -40,16 +41,13 @@ use crate::storage::trust::REVOKED;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 use strobe_journal::JournalPosition;
 use strobe_promql::CallerHandle;
 use strobe_wire::helper_threads::HelperThreads;
 use strobe_wire::ids::HostId;
 use strobe_wire::link::{DistrustReason, QuicLink};
-use strobe_wire::message::{
-    ApiRequest, ApiResponse, ControlMessage, HostQuestionKind, HttpAnswer, RequestOrigin,
-};
+use strobe_wire::message::{ApiRequest, ApiResponse, ControlMessage, HttpAnswer, RequestOrigin};
 
 /// The network side of the broker.
 ///
@@ -132,11 +130,6 @@ impl SessionServer {
             questions: PeerQuestions::default(),
             registry,
         }
-    }
-
-    /// Sets the flag that says whether enrolments in a cluster can be made repeatable.
-    pub(crate) fn follow_token_claims(&mut self, may_claim: Arc<AtomicBool>) {
-        self.agreements.may_claim = may_claim;
     }
 
     /// Sets the log's end at start. Hosts of class `wal+redis` are not told that earlier frames are stored
@@ -244,7 +237,7 @@ impl SessionServer {
         // A question that cannot be sent is answered at once, so the operator does not wait for a timeout.
         for question in self.registry.managed().asked() {
             if let Err(why) = self.ask_host(question) {
-                self.registry.managed().answer(question.id, Err(why));
+                self.registry.managed().answer(question.id, Err(why.to_string()));
             }
         }
 
@@ -341,8 +334,7 @@ impl SessionServer {
 
     /// Like [`Self::answer`], with headers for the dashboard to pass on.
     pub fn answer_http(&mut self, address: StreamAddress, answer: HttpAnswer) {
-        // An older dashboard would end its connection on a message that it does not know.
-        if !answer.headers.is_empty() && self.link.knows_origin(address.conn) {
+        if !answer.headers.is_empty() {
             drop(self.send(address, &ControlMessage::Headers(answer.headers)));
         }
         self.answer(address, answer.response);
@@ -416,10 +408,10 @@ impl SessionServer {
         while let Some(DueRenewal { holder, action }) = self.enrolment.issuer.poll_due(now_s) {
             let sent = match action {
                 RenewalAction::Ask => self.send(holder, &ControlMessage::RenewDue),
-                RenewalAction::Close => Err(DistrustReason::Expired.to_string()),
+                RenewalAction::Close => Err(DistrustReason::Expired.into()),
             };
             if let Err(why) = sent {
-                self.disconnect(holder.conn, &why, now);
+                self.disconnect(holder.conn, &why.to_string(), now);
             }
         }
 
@@ -434,21 +426,10 @@ impl SessionServer {
     }
 
     /// Sends an operator's question to a host's agent.
-    fn ask_host(&mut self, question: HostQuestion) -> Result<(), String> {
+    fn ask_host(&mut self, question: HostQuestion) -> Result<(), SessionError> {
         let HostQuestion { host, id, what } = question;
-        let address =
-            self.agents.address_of_host(host).ok_or("the host is not connected to this broker")?;
-        if self.link.knows_fleet_config(address.conn) {
-            return self.send(address, &ControlMessage::Ask { id, what });
-        }
-
-        // The older protocol only has the request for a burst, and no reply to it.
-        if what != HostQuestionKind::Burst {
-            return Err("its agent is too old to run commands".to_owned());
-        }
-        let sent = self.send(address, &ControlMessage::Burst);
-        self.registry.managed().answer(id, Ok(OLD_AGENT_BURST_ANSWER.to_owned()));
-        sent
+        let address = self.agents.address_of_host(host).ok_or(SessionError::HostAway)?;
+        self.send(address, &ControlMessage::Ask { id, what })
     }
 }
 
@@ -457,6 +438,3 @@ impl fmt::Debug for SessionServer {
         f.debug_struct("SessionServer").field("link", &self.link).finish_non_exhaustive()
     }
 }
-
-const OLD_AGENT_BURST_ANSWER: &str = "requested the last minute and the next 10 seconds, which are available if its flight recorder is \
-     enabled";

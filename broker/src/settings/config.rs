@@ -14,9 +14,6 @@ use strobe_wire::settings::{
     Settings, SettingsError, duration_ms, duration_within, size_bytes, size_within,
 };
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_config::*;
-
 /// The broker's parsed and checked settings.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BrokerConfig {

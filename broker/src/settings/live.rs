@@ -1,8 +1,5 @@
 //! The settings that may change while a broker runs, as they are in force now.
 
-#[expect(deprecated, reason = "the released path of this function")]
-pub use crate::deprecated::sessions::{classes, tried};
-
 use super::config::{BrokerConfig, HotSettings};
 use super::desired::DesiredConfig;
 use super::durability::{Durability, DurabilityClasses, NO_REDIS};

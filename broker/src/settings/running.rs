@@ -5,7 +5,7 @@
     Clone, PartialEq, Eq, Debug, Default, serde::Serialize, serde::Deserialize, schemars::JsonSchema,
 )]
 pub struct RunningConfig {
-    /// Whether its agent supports the fleet's configuration at all.
+    /// Always `true`.
     pub managed: bool,
     /// The version; 0 is its own configuration.
     pub version: u64,

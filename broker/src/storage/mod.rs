@@ -3,7 +3,6 @@
 pub(crate) mod bucket;
 pub(crate) mod copy_gate;
 pub(crate) mod deleted_series;
-pub(crate) mod downgrade;
 pub(crate) mod encryption;
 pub(crate) mod encryption_service;
 pub(crate) mod grants;

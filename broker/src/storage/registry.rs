@@ -34,9 +34,6 @@ use strobe_cluster::kinds::tokens::TokenClaimant;
 use strobe_wire::ids::{BootId, HostId};
 use strobe_wire::message::{Hello, HostInfo};
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_registry::*;
-
 /// The registry; clones share it.
 #[derive(Clone, Debug)]
 pub struct HostRegistry {

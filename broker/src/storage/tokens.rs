@@ -11,9 +11,6 @@ use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use strobe_cluster::kinds::tokens::TokenClaimant;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_tokens::*;
-
 /// The SHA-256 of a token's secret, which is all that is stored of it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct TokenHash(pub [u8; 32]);

@@ -7,9 +7,6 @@
 use std::collections::BTreeMap;
 use strobe_wire::ids::HostId;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_trust::*;
-#[doc(hidden)]
 pub use crate::http::client::{direct_http_agent, pooling_http_agent};
 
 /// The expiry and revocation of one host's certificates.
@@ -100,6 +97,12 @@ impl TrustTable {
 /// What the holder of a refused certificate is told.
 pub const REVOKED: &str = "this certificate was revoked by the broker's operator: remove identity.pem (viz.pem for a dashboard) \
      and enrol again with a token from `strobe token create` (--token)";
+
+/// Returns whether a request has failed because the server's certificate was rejected.
+#[must_use]
+pub fn is_untrusted(error: &std::io::Error) -> bool {
+    crate::http::client::is_untrusted(error)
+}
 
 #[cfg(test)]
 mod tests {

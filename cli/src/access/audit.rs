@@ -2,6 +2,7 @@
 
 use crate::ask::LocalBroker;
 use crate::client::{BrokerRequest, cell, items, parse_answer, time_cell};
+use crate::error::CliError;
 use crate::output::{complain, print, table};
 use serde_json::Value;
 use std::process::ExitCode;
@@ -67,7 +68,7 @@ struct PrintedPage {
     warnings: Vec<String>,
 }
 
-pub(crate) fn run(args: &AuditArgs) -> Result<ExitCode, String> {
+pub(crate) fn run(args: &AuditArgs) -> Result<ExitCode, CliError> {
     if args.verify {
         return verify(&args.to);
     }
@@ -79,7 +80,7 @@ pub(crate) fn run(args: &AuditArgs) -> Result<ExitCode, String> {
     Ok(ExitCode::SUCCESS)
 }
 
-fn search(AuditArgs { to, last, filters, .. }: &AuditArgs) -> Result<(), String> {
+fn search(AuditArgs { to, last, filters, .. }: &AuditArgs) -> Result<(), CliError> {
     let format = filters.format.unwrap_or(AuditFormat::Json);
     let (mut left, mut cursor) = (if filters.all { usize::MAX } else { *last }, None);
 
@@ -151,7 +152,7 @@ fn print_csv(text: &str, lines_to_skip: usize) -> PrintedPage {
     page
 }
 
-fn verify(to: &LocalBroker) -> Result<ExitCode, String> {
+fn verify(to: &LocalBroker) -> Result<ExitCode, CliError> {
     let answer = parse_answer(&to.call("GET", LOCAL_LOG, "verify=1")?)?;
     let broken = items(&answer["broken"]);
     broken.iter().for_each(|why| complain(&cell(why)));
@@ -166,10 +167,12 @@ fn verify(to: &LocalBroker) -> Result<ExitCode, String> {
 }
 
 /// Turns a time, a day in UTC or an age into Unix seconds.
-fn parse_time(text: &str) -> Result<String, &'static str> {
+fn parse_time(text: &str) -> Result<String, CliError> {
     let ago = || crate::up::wall_ms().checked_sub_unsigned(duration_ms(text).ok()?);
     let time_ms = moment_ms(text).or_else(|| moment_ms(&format!("{text}T00:00:00Z"))).or_else(ago);
-    let time_ms = time_ms.ok_or("expected 7d, 2024-02-29 or 2024-02-29T12:30:00Z")?.max(0);
+    let time_ms = time_ms
+        .ok_or_else(|| CliError::usage("expected 7d, 2024-02-29 or 2024-02-29T12:30:00Z"))?
+        .max(0);
     Ok(format!("{}.{:03}", time_ms / 1000, time_ms % 1000))
 }
 

@@ -3,6 +3,7 @@
 use super::rights::{RightsArgs, describe, explain_scope};
 use crate::ask::BrokerTarget;
 use crate::client::{BrokerRequest, ListingArgs, cell, items, time_cell};
+use crate::error::CliError;
 use crate::output::{complain, table};
 use clap::builder::NonEmptyStringValueParser;
 use serde_json::Value;
@@ -33,7 +34,7 @@ pub(crate) enum KeyCommand {
 }
 
 /// Runs the command. Returns the text to print.
-pub(crate) fn run(command: &KeyCommand) -> Result<String, String> {
+pub(crate) fn run(command: &KeyCommand) -> Result<String, CliError> {
     match command {
         KeyCommand::Create { name, rights, lifetime, to } => {
             let answer = BrokerRequest::to("keys/create")

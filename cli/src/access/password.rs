@@ -1,5 +1,6 @@
 //! Reads a password from a file, a pipe or the terminal. It is never an argument, which `ps` would show.
 
+use crate::error::CliError;
 use std::fs::File;
 use std::io::{self, IsTerminal, Read, Write};
 use std::path::Path;
@@ -12,46 +13,45 @@ struct HiddenInput {
 }
 
 /// Reads the password in `file`, where `-` is standard input. Without a file, asks for it twice.
-pub(super) fn read(file: Option<&Path>) -> Result<String, String> {
+pub(super) fn read(file: Option<&Path>) -> Result<String, CliError> {
     match file {
         Some(path) if path != Path::new("-") => {
-            let file = File::open(path).map_err(|why| why.to_string());
-            file.and_then(read_all).map_err(|why| format!("{}: {why}", path.display()))
+            let file = File::open(path).map_err(CliError::library);
+            file.and_then(read_all).map_err(CliError::input(path.display()))
         }
         _ if io::stdin().is_terminal() => ask_twice(),
-        Some(_) => read_all(io::stdin()).map_err(|why| format!("standard input: {why}")),
-        None => Err(
+        Some(_) => read_all(io::stdin()).map_err(CliError::input("standard input")),
+        None => Err(CliError::usage(
             "cannot prompt for the password without a terminal; pass --password-file FILE, or - for \
-             standard input"
-                .to_owned(),
-        ),
+             standard input",
+        )),
     }
 }
 
-fn read_all(source: impl Read) -> Result<String, String> {
+fn read_all(source: impl Read) -> Result<String, CliError> {
     let mut bytes = Vec::new();
-    source.take(INPUT_BYTES_MAX).read_to_end(&mut bytes).map_err(|why| why.to_string())?;
-    let text = text_file::decode(bytes)?;
+    source.take(INPUT_BYTES_MAX).read_to_end(&mut bytes).map_err(CliError::library)?;
+    let text = text_file::decode(&bytes).map_err(CliError::library)?;
 
     // Spaces belong to a password. Line ends cannot, since no sign-in form takes them.
     let password = text.trim_end_matches(['\r', '\n']);
     if password.is_empty() || password.contains(['\r', '\n']) {
-        return Err("expected one line with the password".to_owned());
+        return Err(CliError::usage("expected one line with the password"));
     }
     Ok(password.to_owned())
 }
 
-fn ask_twice() -> Result<String, String> {
+fn ask_twice() -> Result<String, CliError> {
     let failure = |why| format!("cannot prompt for the password: {why}; pass --password-file");
-    let _hidden = HiddenInput::begin().map_err(failure)?;
-    let ask = |prompt| match read_typed(prompt).map_err(failure)? {
+    let _hidden = HiddenInput::begin().map_err(failure).map_err(CliError::library)?;
+    let ask = |prompt| match read_typed(prompt).map_err(failure).map_err(CliError::library)? {
         line if line.ends_with(b"\n") => read_all(line.as_slice()),
-        _ => Err("cancelled; nothing was changed".to_owned()),
+        _ => Err(CliError::Unconfirmed("cancelled; nothing was changed")),
     };
 
     let password = ask("Password: ")?;
     if ask("Repeat password: ")? != password {
-        return Err("the passwords do not match; nothing was changed".to_owned());
+        return Err(CliError::Unconfirmed("the passwords do not match; nothing was changed"));
     }
     Ok(password)
 }

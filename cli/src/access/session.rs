@@ -2,6 +2,7 @@
 
 use crate::ask::BrokerTarget;
 use crate::client::{BrokerRequest, ListingArgs, cell, items, time_cell};
+use crate::error::CliError;
 use crate::output::table;
 use serde_json::Value;
 
@@ -29,7 +30,7 @@ pub(crate) enum SessionCommand {
 }
 
 /// Runs the command. Returns the text to print.
-pub(crate) fn run(command: &SessionCommand) -> Result<String, String> {
+pub(crate) fn run(command: &SessionCommand) -> Result<String, CliError> {
     match command {
         // Without either parameter, the route would list only the requester's own sessions.
         SessionCommand::List { user, listing } => BrokerRequest::to("sessions")

@@ -5,6 +5,7 @@ use super::password;
 use super::rights::{RightsArgs, describe, explain_scope, parse_only, role_parser};
 use crate::ask::{BrokerTarget, LocalBroker};
 use crate::client::{BrokerRequest, ListingArgs, cell, items, parse_answer, time_cell};
+use crate::error::CliError;
 use crate::output::table;
 use serde_json::Value;
 use std::path::PathBuf;
@@ -86,7 +87,7 @@ pub(crate) struct UserChange {
 }
 
 /// Runs the command. Returns the text to print.
-pub(crate) fn run(command: &UserCommand) -> Result<String, String> {
+pub(crate) fn run(command: &UserCommand) -> Result<String, CliError> {
     match command {
         UserCommand::Add { user, rights, password_file, no_password } => {
             let password = (!no_password).then(|| password::read(password_file.as_deref()));
@@ -147,7 +148,7 @@ fn link_text(dashboard: Option<&str>, path: &str) -> String {
 }
 
 impl UserTarget {
-    fn post(&self, request: BrokerRequest) -> Result<Value, String> {
+    fn post(&self, request: BrokerRequest) -> Result<Value, CliError> {
         request.with("name", [&self.name]).post(&self.to)
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::ask::BrokerTarget;
 use crate::client::{BrokerRequest, alert_count, author};
+use crate::error::CliError;
 
 /// `strobe ack`.
 #[derive(Debug, clap::Args)]
@@ -29,7 +30,7 @@ pub(crate) struct AckArgs {
 }
 
 /// Runs the command. Returns the text to print.
-pub(crate) fn run(args: &AckArgs) -> Result<String, String> {
+pub(crate) fn run(args: &AckArgs) -> Result<String, CliError> {
     let is_id =
         |word: &String| word.len() == 16 && word.bytes().all(|byte| byte.is_ascii_hexdigit());
     let (ids, matchers): (Vec<_>, Vec<_>) = args.alerts.iter().cloned().partition(is_id);

@@ -2,6 +2,7 @@
 
 use crate::ask::BrokerTarget;
 use crate::client::{BrokerRequest, cell, items, warn_of_host_label};
+use crate::error::CliError;
 use crate::typed_values::parse_alternatives;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -33,19 +34,23 @@ pub(super) struct AddedChannelArgs {
     name: String,
 }
 
-pub(super) fn add(args: &NewChannelArgs) -> Result<String, String> {
+pub(super) fn add(args: &NewChannelArgs) -> Result<String, CliError> {
     let mut settings = BTreeMap::new();
     for setting in &args.settings {
-        let (key, value) = setting.split_once('=').ok_or("write each setting as KEY=VALUE")?;
+        let (key, value) = setting
+            .split_once('=')
+            .ok_or_else(|| CliError::usage("write each setting as KEY=VALUE"))?;
         settings.insert(
             key,
-            read_value(value).map_err(|why| format!("cannot read the file of {key}: {why}"))?,
+            read_value(value).map_err(CliError::action(format!("read the file of {key}")))?,
         );
     }
 
     let mut words = args.only.iter().flat_map(|filter| filter.split(',')).map(str::trim);
     if let Some(word) = words.find(|word| ["critical", "warning", "info"].contains(word)) {
-        return Err(format!("a bare word is a host; for the severity, write severity={word}"));
+        return Err(CliError::usage(format!(
+            "a bare word is a host; for the severity, write severity={word}"
+        )));
     }
     warn_of_host_label(&args.only);
     let body = json!({ "name": args.name, "kind": args.kind, "settings": settings, "filter": parse_alternatives(&args.only)? });
@@ -56,12 +61,12 @@ pub(super) fn add(args: &NewChannelArgs) -> Result<String, String> {
     Ok(format!("Added {0}. Try it with `strobe alerts test {0}`.", args.name))
 }
 
-pub(super) fn remove(args: &AddedChannelArgs) -> Result<String, String> {
+pub(super) fn remove(args: &AddedChannelArgs) -> Result<String, CliError> {
     BrokerRequest::to("channels/remove").post_json(&args.to, &json!({ "name": args.name }))?;
     Ok(format!("Removed {}.", args.name))
 }
 
-pub(super) fn export(to: &BrokerTarget) -> Result<String, String> {
+pub(super) fn export(to: &BrokerTarget) -> Result<String, CliError> {
     let answer = BrokerRequest::to("channels/export").get(to)?;
     Ok(foreign::lines(cell(&answer["yaml"]).trim_end()).into_owned())
 }
@@ -69,7 +74,7 @@ pub(super) fn export(to: &BrokerTarget) -> Result<String, String> {
 fn read_value(value: &str) -> std::io::Result<String> {
     match value.strip_prefix('@') {
         Some(path) if !path.starts_with('@') => {
-            let text = text_file::decode(std::fs::read(path)?).map_err(std::io::Error::other)?;
+            let text = text_file::read(path.as_ref()).map_err(std::io::Error::other)?;
             Ok(text.trim().to_owned())
         }
         rest => Ok(rest.unwrap_or(value).to_owned()),

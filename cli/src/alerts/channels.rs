@@ -4,6 +4,7 @@ use crate::ask::BrokerTarget;
 use crate::client::{
     BrokerRequest, ListingArgs, NOBODY_IS_TOLD, cell, items, labels_cell, partial_table, time_cell,
 };
+use crate::error::CliError;
 use crate::output::table;
 use serde_json::Value;
 use strobe_wire::foreign;
@@ -27,7 +28,7 @@ pub(super) struct ChannelTestArgs {
     channel: String,
 }
 
-pub(super) fn list(args: &ListingArgs) -> Result<String, String> {
+pub(super) fn list(args: &ListingArgs) -> Result<String, CliError> {
     let row = |channel: &Value| {
         let last = &channel["last"];
         let mut settings = ["id", "destination", "queued"].map(|key| cell(&channel[key]));
@@ -59,7 +60,7 @@ pub(super) fn list(args: &ListingArgs) -> Result<String, String> {
     })
 }
 
-pub(super) fn log(args: &DeliveryLogArgs) -> Result<String, String> {
+pub(super) fn log(args: &DeliveryLogArgs) -> Result<String, CliError> {
     let head = ["TIME", "CHANNEL", "GROUP", "FIRING", "RESOLVED", "ATTEMPT", "STATUS", "RESPONSE"];
     let row = |entry: &Value| {
         let mut row = vec![
@@ -85,7 +86,7 @@ pub(super) fn log(args: &DeliveryLogArgs) -> Result<String, String> {
     })
 }
 
-pub(super) fn test(args: &ChannelTestArgs) -> Result<String, String> {
+pub(super) fn test(args: &ChannelTestArgs) -> Result<String, CliError> {
     let outcome =
         BrokerRequest::to("channels/test").with("channel", [&args.channel]).post(&args.to)?;
 
@@ -93,14 +94,14 @@ pub(super) fn test(args: &ChannelTestArgs) -> Result<String, String> {
     let answer = foreign::line(&cell(&outcome["answer"])).into_owned();
     match outcome["status"].as_str() {
         Some("delivered") => Ok(format!("The test message was delivered: {answer}")),
-        Some("unanswered") => {
-            Err(format!("the test message was sent, but delivery is unconfirmed: {answer}"))
-        }
-        _ => Err(format!("the test message was not delivered: {answer}")),
+        Some("unanswered") => Err(CliError::Unsuccessful(format!(
+            "the test message was sent, but delivery is unconfirmed: {answer}"
+        ))),
+        _ => Err(CliError::Unsuccessful(format!("the test message was not delivered: {answer}"))),
     }
 }
 
-pub(super) fn on_call(args: &ListingArgs) -> Result<String, String> {
+pub(super) fn on_call(args: &ListingArgs) -> Result<String, CliError> {
     let row = |rota: &Value| {
         vec![
             cell(&rota["name"]),

@@ -4,6 +4,7 @@ use crate::client::{
     BrokerRequest, ListingArgs, NOBODY_IS_TOLD, cell, has_operator, items, labels_cell,
     partial_table, time_cell,
 };
+use crate::error::CliError;
 use serde_json::Value;
 use strobe_rules::log_rules::is_logql_chart;
 use strobe_wire::foreign;
@@ -35,7 +36,7 @@ pub(super) struct AlertHistoryArgs {
     limit: usize,
 }
 
-pub(super) fn firing(args: &AlertListArgs) -> Result<String, String> {
+pub(super) fn firing(args: &AlertListArgs) -> Result<String, CliError> {
     let request = BrokerRequest::to("alerts")
         .with_matchers(&args.matchers)
         .with("state", &args.state)
@@ -60,7 +61,7 @@ pub(super) fn firing(args: &AlertListArgs) -> Result<String, String> {
     })
 }
 
-pub(super) fn history(args: &AlertHistoryArgs) -> Result<String, String> {
+pub(super) fn history(args: &AlertHistoryArgs) -> Result<String, CliError> {
     let row = |entry: &Value| {
         let end = if entry["ends_ms"].is_null() {
             "still firing".to_owned()
@@ -148,10 +149,12 @@ fn is_line_count(expression: &str) -> bool {
 }
 
 /// Refuses a bare word, so that a mistyped command does not pass as a search that has found nothing.
-fn parse_matcher(word: &str) -> Result<String, String> {
+fn parse_matcher(word: &str) -> Result<String, CliError> {
     match has_operator(word) {
         true => Ok(word.to_owned()),
-        false => Err("expected a subcommand or a matcher such as alertname=HostLost".to_owned()),
+        false => {
+            Err(CliError::usage("expected a subcommand or a matcher such as alertname=HostLost"))
+        }
     }
 }
 

@@ -9,6 +9,7 @@ mod offline;
 pub(crate) mod silence;
 
 use crate::ask::{BrokerTarget, LocalBroker};
+use crate::error::CliError;
 use crate::output::print;
 use std::process::ExitCode;
 
@@ -55,7 +56,7 @@ enum AlertsCommand {
 }
 
 /// Runs `strobe alerts`.
-pub(crate) fn run(args: &AlertsArgs) -> Result<ExitCode, String> {
+pub(crate) fn run(args: &AlertsArgs) -> Result<ExitCode, CliError> {
     match &args.command {
         None => print(&list::firing(&args.list)?),
         Some(AlertsCommand::List(args)) => print(&list::firing(args)?),

@@ -1,6 +1,7 @@
 //! `strobe alerts check|route`: what an `alertmanager.yml` means. Given a file, they need no broker.
 
 use crate::ask::{LocalBroker, percent_encode};
+use crate::error::CliError;
 use crate::up::wall_ms;
 use std::path::PathBuf;
 use strobe_broker::read_routing;
@@ -27,11 +28,11 @@ pub(super) struct RouteLookupArgs {
     broker: LocalBroker,
 }
 
-pub(super) fn check(args: &RoutingCheckArgs) -> Result<String, String> {
-    let config = read_routing(&args.file)?;
+pub(super) fn check(args: &RoutingCheckArgs) -> Result<String, CliError> {
+    let config = read_routing(&args.file).map_err(CliError::library)?;
     for channel in config.channels.channels() {
         let named = |why| format!("{}: {}: {why}", args.file.display(), channel.id);
-        channel.check_mail_addresses().map_err(named)?;
+        channel.check_mail_addresses().map_err(named).map_err(CliError::library)?;
     }
     let mut text = format!("{}\n{} is valid.", config.describe(wall_ms()), args.file.display());
 
@@ -43,14 +44,20 @@ pub(super) fn check(args: &RoutingCheckArgs) -> Result<String, String> {
     Ok(text)
 }
 
-pub(super) fn route(args: &RouteLookupArgs) -> Result<String, String> {
-    let labels = parse_labels(&args.labels)?;
+pub(super) fn route(args: &RouteLookupArgs) -> Result<String, CliError> {
+    let labels = parse_labels(&args.labels).map_err(CliError::library)?;
     if let Some(path) = &args.config {
-        return Ok(read_routing(path)?.explain(&labels, wall_ms()).trim_end().to_owned());
+        return Ok(read_routing(path)
+            .map_err(CliError::library)?
+            .explain(&labels, wall_ms())
+            .trim_end()
+            .to_owned());
     }
 
     let query =
         Vec::from_iter(args.labels.iter().map(|word| format!("label={}", percent_encode(word))));
     let answer = args.broker.call("GET", "/api/strobe/v1/alerts/route", &query.join("&"));
-    answer.map_err(|why| format!("{why} (to use a file instead, add --config FILE)"))
+    answer
+        .map_err(|why| format!("{why} (to use a file instead, add --config FILE)"))
+        .map_err(CliError::library)
 }

@@ -5,6 +5,7 @@ use crate::client::{
     BrokerRequest, ListingArgs, alert_count, author, cell, has_operator, items, partial_table,
     time_cell, warn_of_host_label,
 };
+use crate::error::CliError;
 use serde_json::Value;
 
 /// `strobe silence`.
@@ -74,7 +75,7 @@ struct NewSilenceArgs {
 }
 
 /// Runs the command. Returns the text to print.
-pub(crate) fn run(args: &SilenceArgs) -> Result<String, String> {
+pub(crate) fn run(args: &SilenceArgs) -> Result<String, CliError> {
     match &args.command {
         None => list(&args.list),
         Some(SilenceCommand::List(args)) => list(args),
@@ -87,7 +88,7 @@ pub(crate) fn run(args: &SilenceArgs) -> Result<String, String> {
     }
 }
 
-fn list(args: &SilenceListArgs) -> Result<String, String> {
+fn list(args: &SilenceListArgs) -> Result<String, CliError> {
     let states: &[&str] = if args.all { &[] } else { &["active", "pending"] };
     let request = BrokerRequest::to("silences").with("state", states).with("limit", [args.limit]);
 
@@ -101,10 +102,14 @@ fn list(args: &SilenceListArgs) -> Result<String, String> {
     })
 }
 
-fn add(args: &NewSilenceArgs) -> Result<String, String> {
+fn add(args: &NewSilenceArgs) -> Result<String, CliError> {
     args.matchers.iter().for_each(|word| crate::typed_values::warn_of_mistyped(word));
-    let zone =
-        args.repeat.as_ref().map(|_| args.zone.clone().map_or_else(own_zone, Ok)).transpose()?;
+    let zone = args
+        .repeat
+        .as_ref()
+        .map(|_| args.zone.clone().map_or_else(own_zone, Ok))
+        .transpose()
+        .map_err(CliError::library)?;
     let silence = BrokerRequest::to("silences")
         // A muted heartbeat would set off the dead man's switch.
         .with("filter", args.matchers.is_empty().then_some("alertname!=Heartbeat"))
@@ -141,7 +146,7 @@ fn add(args: &NewSilenceArgs) -> Result<String, String> {
     ))
 }
 
-fn export(to: &BrokerTarget) -> Result<String, String> {
+fn export(to: &BrokerTarget) -> Result<String, CliError> {
     let mut commands = Vec::new();
     let mut offset = 0;
     loop {
@@ -172,9 +177,13 @@ fn quoted(value: &Value) -> String {
     format!("'{}'", strobe_wire::foreign::line(&cell(value)).replace('\'', r"'\''"))
 }
 
-fn own_zone() -> Result<String, &'static str> {
+fn own_zone() -> Result<String, CliError> {
     let name = jiff::tz::TimeZone::system().iana_name().map(str::to_owned);
-    name.ok_or("this machine's time zone has no name; give one with --zone, such as Europe/Berlin")
+    name.ok_or_else(|| {
+        CliError::usage(
+            "this machine's time zone has no name; give one with --zone, such as Europe/Berlin",
+        )
+    })
 }
 
 fn schedule_text(silence: &Value) -> String {
@@ -198,7 +207,8 @@ fn silence_row(silence: &Value) -> Vec<String> {
     row
 }
 
-fn parse_time(text: &str) -> Result<i64, &'static str> {
-    strobe_broker::api::moment_ms(text)
-        .ok_or("expected a date, time and UTC offset, such as 2030-01-31T22:00:00+01:00")
+fn parse_time(text: &str) -> Result<i64, CliError> {
+    strobe_broker::api::moment_ms(text).ok_or_else(|| {
+        CliError::usage("expected a date, time and UTC offset, such as 2030-01-31T22:00:00+01:00")
+    })
 }

@@ -68,8 +68,9 @@ impl DownloadArgs {
         let download =
             SnapshotDownload { target, folder, at_ms, dir, is_on_demand: self.on_demand };
         let unlock = |to: &Path| {
-            keys.unlock(to)
-                .map_err(|why| why.replace(&*to.to_string_lossy(), &from.to_string_lossy()))
+            keys.unlock(to).map_err(|why| {
+                why.to_string().replace(&*to.to_string_lossy(), &from.to_string_lossy())
+            })
         };
         let downloaded = download.run(&unlock, &|report| draw(&progress_bar(report)));
         draw("");

@@ -3,6 +3,7 @@
 pub(crate) mod download;
 
 use crate::ask::{BrokerTarget, call};
+use crate::error::CliError;
 use crate::output::{self, table};
 use crate::plan::format_bytes;
 use crate::settings::LoadedSettings;
@@ -67,14 +68,14 @@ pub(crate) struct BucketArgs {
     archive_instance_metadata: bool,
 }
 
-pub(crate) fn run(command: &ArchiveCommand) -> Result<ExitCode, String> {
+pub(crate) fn run(command: &ArchiveCommand) -> Result<ExitCode, CliError> {
     output::print(&match command {
         ArchiveCommand::Status(broker) => return Ok(show(&ask(broker, "GET", "")?)),
         ArchiveCommand::Sync(broker) => return Ok(show(&await_round(broker, "/sync")?)),
         ArchiveCommand::Resume(broker) => return Ok(show(&await_round(broker, "/resume")?)),
         ArchiveCommand::List(archive) => {
-            match archive.open()?.folders().map_err(|why| why.to_string())?.as_slice() {
-                [] => return Err(NO_ARCHIVE.to_owned()),
+            match archive.open()?.folders().map_err(CliError::library)?.as_slice() {
+                [] => return Err(CliError::usage(NO_ARCHIVE)),
                 folders => folder_table(folders),
             }
         }
@@ -84,7 +85,7 @@ pub(crate) fn run(command: &ArchiveCommand) -> Result<ExitCode, String> {
 }
 
 impl NamedArchive {
-    fn open(&self) -> Result<ArchiveTarget, String> {
+    fn open(&self) -> Result<ArchiveTarget, CliError> {
         LoadedSettings::load(
             self.config.as_deref(),
             &self.bucket.overrides(self.archive.as_deref()),
@@ -112,23 +113,23 @@ impl BucketArgs {
 }
 
 /// Waits for a new snapshot, if the broker uploads any.
-pub(crate) fn sync_if_uploading(broker: &BrokerTarget) -> Result<(), String> {
+pub(crate) fn sync_if_uploading(broker: &BrokerTarget) -> Result<(), CliError> {
     let Some(before) = ask(broker, "GET", "").ok().filter(|it| !it.is_paused) else {
         return Ok(());
     };
     let after = await_round(broker, "/sync")?;
     let is_new = after.newest_ms != before.newest_ms && after.rounds_ended > before.rounds_begun;
-    after.problem.filter(|_| !is_new).map_or(Ok(()), Err)
+    after.problem.filter(|_| !is_new).map_or(Ok(()), |why| Err(CliError::Unsuccessful(why)))
 }
 
-fn ask(broker: &BrokerTarget, method: &str, action: &str) -> Result<BucketStatus, String> {
+fn ask(broker: &BrokerTarget, method: &str, action: &str) -> Result<BucketStatus, CliError> {
     serde_json::from_str(&call(broker, method, &format!("/api/strobe/v1/archive{action}"), "")?)
-        .map_err(|why| why.to_string())
+        .map_err(CliError::from)
 }
 
 /// A round that is running already may lack the newest data, so this waits for the one after it, unless it fails.
 #[expect(clippy::disallowed_methods, reason = "it polls the broker")]
-fn await_round(broker: &BrokerTarget, action: &str) -> Result<BucketStatus, String> {
+fn await_round(broker: &BrokerTarget, action: &str) -> Result<BucketStatus, CliError> {
     let before = ask(broker, "POST", action)?;
     let begun = before.rounds_begun;
     loop {
@@ -139,7 +140,9 @@ fn await_round(broker: &BrokerTarget, action: &str) -> Result<BucketStatus, Stri
                 return Ok(status);
             }
             status if status.rounds_begun < begun => {
-                return Err("the broker has restarted; try again".to_owned());
+                return Err(CliError::Unsuccessful(
+                    "the broker has restarted; try again".to_owned(),
+                ));
             }
             _ => {}
         }
@@ -207,28 +210,28 @@ fn folder_table(folders: &[FolderSummary]) -> String {
     )
 }
 
-fn forget(target: &ArchiveTarget, id: FolderId, force: bool) -> Result<String, String> {
-    let folders = target.folders().map_err(|why| why.to_string())?;
+fn forget(target: &ArchiveTarget, id: FolderId, force: bool) -> Result<String, CliError> {
+    let folders = target.folders().map_err(CliError::library)?;
     let folder = folders
         .iter()
         .find(|it| it.id == id)
-        .ok_or_else(|| format!("the archive has no folder {id}"))?;
+        .ok_or_else(|| CliError::usage(format!("the archive has no folder {id}")))?;
     if let Some(successor) = folders
         .iter()
         .find(|it| it.id != id && it.snapshot.as_ref().is_some_and(|it| it.homes().contains(&id)))
     {
-        return Err(format!(
+        return Err(CliError::usage(format!(
             "the broker of folder {} is still copying history from {id}; try again later",
             successor.id
-        ));
+        )));
     }
     let now_ms = strobe_agent::clock::wall_ns() / 1_000_000;
     if !force && folder.snapshot.as_ref().is_none_or(|it| it.made_ms > now_ms - DAY_MS) {
-        return Err(format!(
+        return Err(CliError::usage(format!(
             "{id} may be in use, and may have the only copy of its history; add --force only if its broker is gone, and each broker that was restored from it has run `strobe archive resume`"
-        ));
+        )));
     }
-    let bytes = target.remove_folder(id).map_err(|why| why.to_string())?;
+    let bytes = target.remove_folder(id).map_err(CliError::library)?;
     Ok(format!("Deleted folder {id} ({}).", format_bytes(bytes as f64)))
 }
 

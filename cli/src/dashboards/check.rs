@@ -22,7 +22,7 @@ pub(super) fn run(args: &DashboardFileArgs) -> ExitCode {
     let support = SupportList::built_in();
     let mut verdicts = Vec::new();
     let failure_count = args.visit(|place, file| {
-        let dashboard = serde_json::from_str(&file.json).map_err(|why| why.to_string())?;
+        let dashboard = serde_json::from_str(&file.json)?;
         for verdict in check_dashboard(&support, &dashboard) {
             if !verdict.reasons.is_empty() {
                 let reasons = verdict.reasons.join("; ");

@@ -1,5 +1,6 @@
 //! Reads the dashboard files that are named on the command line.
 
+use crate::error::CliError;
 use crate::output::complain;
 use std::collections::BTreeSet;
 use strobe_broker::dashboard_files::{DashboardFile, DashboardPath, find_files};
@@ -17,7 +18,7 @@ impl DashboardFileArgs {
     /// Calls `visit` for each valid file. Prints every failure, and returns how many there were.
     pub(super) fn visit(
         &self,
-        mut visit: impl FnMut(&DashboardPath, DashboardFile) -> Result<(), String>,
+        mut visit: impl FnMut(&DashboardPath, DashboardFile) -> Result<(), CliError>,
     ) -> usize {
         let mut failure_count = 0;
         let mut fail = |name: &str, why: &str| {
@@ -36,9 +37,9 @@ impl DashboardFileArgs {
             }
 
             for place in found.iter().flatten().filter(|place| seen.insert(place.path.clone())) {
-                let file = DashboardFile::read(&place.path).map_err(|why| why.to_string());
+                let file = DashboardFile::read(&place.path).map_err(CliError::library);
                 if let Err(why) = file.and_then(|file| visit(place, file)) {
-                    fail(&place.path.to_string_lossy(), &why);
+                    fail(&place.path.to_string_lossy(), &why.to_string());
                 }
             }
         }

@@ -1,11 +1,12 @@
 //! `strobe dashboards list`: the dashboards of a broker as a table.
 
 use crate::client::{BrokerRequest, ListingArgs, cell, items, time_cell};
+use crate::error::CliError;
 use crate::output::{complain, table};
 use serde_json::Value;
 use strobe_wire::foreign;
 
-pub(super) fn run(listing: &ListingArgs, words: &[String]) -> Result<String, String> {
+pub(super) fn run(listing: &ListingArgs, words: &[String]) -> Result<String, CliError> {
     BrokerRequest::to("dashboards").with("query", [words.join(" ")]).list(listing, |answer| {
         for why in items(&answer["errors"]) {
             complain(&format!("warning: {}", foreign::line(&cell(why))));

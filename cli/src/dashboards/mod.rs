@@ -9,6 +9,7 @@ mod support;
 mod transfer;
 
 use crate::client::ListingArgs;
+use crate::error::CliError;
 use crate::output::print;
 use std::process::ExitCode;
 
@@ -31,7 +32,7 @@ pub(crate) enum DashboardsCommand {
 }
 
 /// Runs `strobe dashboards`.
-pub(crate) fn run(command: &DashboardsCommand) -> Result<ExitCode, String> {
+pub(crate) fn run(command: &DashboardsCommand) -> Result<ExitCode, CliError> {
     match command {
         DashboardsCommand::List { listing, words } => print(&list::run(listing, words)?),
         DashboardsCommand::Import(args) => transfer::import(args)?,

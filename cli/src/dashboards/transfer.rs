@@ -3,6 +3,7 @@
 use super::files::DashboardFileArgs;
 use crate::ask::{BrokerTarget, call_with_body, percent_encode};
 use crate::client::{BrokerRequest, cell, items, parse_answer};
+use crate::error::CliError;
 use crate::output::print;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -37,18 +38,18 @@ pub(crate) struct DashboardExportArgs {
     output: Option<PathBuf>,
 }
 
-pub(super) fn import(args: &DashboardImportArgs) -> Result<(), String> {
+pub(super) fn import(args: &DashboardImportArgs) -> Result<(), CliError> {
     // A broker that cannot be reached is reported once, and not for each file.
     BrokerRequest::to("whoami").text(&args.to)?;
 
     match args.files.visit(|place, file| import_file(args, place, &file)) {
         0 => Ok(()),
-        1 => Err("1 file was not imported".to_owned()),
-        count => Err(format!("{count} files were not imported")),
+        1 => Err(CliError::Unsuccessful("1 file was not imported".to_owned())),
+        count => Err(CliError::Unsuccessful(format!("{count} files were not imported"))),
     }
 }
 
-pub(super) fn export(args: &DashboardExportArgs) -> Result<(), String> {
+pub(super) fn export(args: &DashboardExportArgs) -> Result<(), CliError> {
     let Some(directory) = &args.output else {
         print(&fetch(&args.to, args.uid.as_deref().unwrap_or_default())?.json);
         return Ok(());
@@ -88,7 +89,7 @@ fn import_file(
     args: &DashboardImportArgs,
     place: &DashboardPath,
     file: &DashboardFile,
-) -> Result<(), String> {
+) -> Result<(), CliError> {
     let folder = match &args.folder {
         Some(folder) => format!("{folder}/{}", place.folder),
         None if place.folder.is_empty() => file.folder.clone().unwrap_or_default(),
@@ -97,9 +98,11 @@ fn import_file(
     let query = format!("folder={}&overwrite={}", percent_encode(&folder), args.overwrite);
 
     let answer = call_with_body(&args.to, "POST", IMPORT_PATH, &query, &file.json);
-    let answer = answer.map_err(|why| match why.contains("already exists") {
-        true => format!("{why}; use --overwrite to replace it"),
-        false => why,
+    let answer = answer.map_err(|why| match why.request() {
+        Some(crate::request_error::RequestError::Refused { status: 409, .. }) => {
+            why.advise("use --overwrite to replace it")
+        }
+        _ => why,
     });
 
     let saved = parse_answer(&answer?)?;
@@ -108,9 +111,9 @@ fn import_file(
     Ok(())
 }
 
-fn fetch(to: &BrokerTarget, uid: &str) -> Result<ExportedDashboard, String> {
+fn fetch(to: &BrokerTarget, uid: &str) -> Result<ExportedDashboard, CliError> {
     let body = BrokerRequest::to("dashboards/get").with("uid", [uid]).text(to)?;
-    let field = |name| member(&body, name).ok_or_else(|| format!("the response has no `{name}`"));
+    let field = |name| member(&body, name).ok_or(CliError::AnswerLacks(name));
     let folder = cell(&parse_answer(field("folder")?)?);
     Ok(ExportedDashboard { folder, json: indent(field("dashboard")?) })
 }
@@ -125,11 +128,11 @@ fn file_name(name: &str) -> String {
     safe
 }
 
-fn write_file(directory: &Path, name: &str, json: &str) -> Result<(), String> {
+fn write_file(directory: &Path, name: &str, json: &str) -> Result<(), CliError> {
     let path = directory.join(name);
     std::fs::create_dir_all(directory)
         .and_then(|()| std::fs::write(&path, format!("{json}\n")))
-        .map_err(|why| format!("cannot write {}: {why}", foreign::line(&path.to_string_lossy())))
+        .map_err(CliError::action(format!("write {}", foreign::line(&path.to_string_lossy()))))
 }
 
 const IMPORT_PATH: &str = "/api/strobe/v1/dashboards/import";

@@ -1,5 +1,6 @@
 //! Where an export goes: standard output, a pipe or device, or a file that is renamed into place when it is complete.
 
+use crate::error::CliError;
 use std::fmt;
 use std::fs::{self, File};
 use std::io::{self, IsTerminal, Write};
@@ -21,9 +22,9 @@ pub(super) enum Destination {
 }
 
 impl Destination {
-    pub(super) fn open(path: Option<&Path>) -> Result<Self, String> {
+    pub(super) fn open(path: Option<&Path>) -> Result<Self, CliError> {
         let Some(path) = path else { return Ok(Self::Stdout) };
-        Self::open_path(path).map_err(|why| format!("cannot write to {}: {why}", path.display()))
+        Self::open_path(path).map_err(CliError::action(format!("write to {}", path.display())))
     }
 
     fn open_path(path: &Path) -> io::Result<Self> {

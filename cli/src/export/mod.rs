@@ -9,6 +9,7 @@ pub(crate) mod samples;
 pub(crate) mod table;
 mod text_rows;
 
+use crate::error::CliError;
 use crate::output::complain;
 use destination::Destination;
 use parquet_file::ParquetWriter;
@@ -50,7 +51,7 @@ pub(crate) struct ExportWriter {
 pub(crate) enum ExportError {
     /// The reader has seen enough, which is no failure.
     ClosedPipe,
-    Failed(String),
+    Failed(CliError),
 }
 
 enum RowEncoder {
@@ -74,27 +75,29 @@ impl ExportArgs {
 
         let destination = Destination::open(path)?;
         if format == ExportFormat::Parquet && destination.is_terminal() {
-            return Err("Parquet is a binary format; use --output FILE.parquet".to_owned().into());
+            return Err(
+                CliError::usage("Parquet is a binary format; use --output FILE.parquet").into()
+            );
         }
         let encoder = destination
             .writer()
             .and_then(|out| RowEncoder::new(format, &columns, out))
-            .map_err(|why| write_failure(&destination, &why))?;
+            .map_err(|why| write_failure(&destination, why))?;
         Ok(ExportWriter { columns, encoder, destination, rows: 0, warnings: Vec::new() })
     }
 }
 
 impl ExportFormat {
-    fn of_path(path: &Path) -> Result<Self, String> {
+    fn of_path(path: &Path) -> Result<Self, CliError> {
         let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
         match extension.as_str() {
             "parquet" => Ok(Self::Parquet),
             "jsonl" | "ndjson" | "json" => Ok(Self::Jsonl),
             "csv" => Ok(Self::Csv),
-            _ => Err(format!(
+            _ => Err(CliError::usage(format!(
                 "cannot tell the format of {}; name it .parquet, .jsonl or .csv, or use --format",
                 path.display()
-            )),
+            ))),
         }
     }
 }
@@ -111,7 +114,7 @@ impl ExportWriter {
             }
             RowEncoder::Csv(out) => out.write_all(text_rows::csv_line(row).as_bytes()),
         };
-        written.map_err(|why| write_failure(&self.destination, &why))
+        written.map_err(|why| write_failure(&self.destination, why))
     }
 
     /// Reports why rows may be missing, unless that was reported before.
@@ -132,12 +135,15 @@ impl ExportWriter {
         };
         flushed
             .and_then(|()| destination.commit())
-            .map_err(|why| write_failure(&destination, &why))?;
+            .map_err(|why| write_failure(&destination, why))?;
 
         let unit = if rows == 1 { "row" } else { "rows" };
         let summary = format!("exported {rows} {unit} to {destination}");
         if !warnings.is_empty() {
-            return Err(format!("{summary}, but some may be missing; see the warnings").into());
+            return Err(CliError::Unsuccessful(format!(
+                "{summary}, but some may be missing; see the warnings"
+            ))
+            .into());
         }
         if destination.is_file() || rows == 0 {
             complain(&summary);
@@ -165,24 +171,24 @@ impl RowEncoder {
     }
 }
 
-impl From<String> for ExportError {
-    fn from(why: String) -> Self {
+impl From<CliError> for ExportError {
+    fn from(why: CliError) -> Self {
         Self::Failed(why)
     }
 }
 
 /// Turns the outcome of an export into that of its command.
-pub(crate) fn command_result(outcome: Result<(), ExportError>) -> Result<(), String> {
+pub(crate) fn command_result(outcome: Result<(), ExportError>) -> Result<(), CliError> {
     match outcome {
         Ok(()) | Err(ExportError::ClosedPipe) => Ok(()),
         Err(ExportError::Failed(why)) => Err(why),
     }
 }
 
-fn write_failure(destination: &Destination, error: &io::Error) -> ExportError {
+fn write_failure(destination: &Destination, error: io::Error) -> ExportError {
     match error.kind() {
         ErrorKind::BrokenPipe => ExportError::ClosedPipe,
-        _ => ExportError::Failed(format!("cannot write to {destination}: {error}")),
+        _ => ExportError::Failed(CliError::action(format!("write to {destination}"))(error)),
     }
 }
 

@@ -3,6 +3,7 @@
 use super::table::{Cell, Column, ColumnKind};
 use super::{ExportArgs, ExportError};
 use crate::client::{cell, items};
+use crate::error::CliError;
 use serde_json::Value;
 use std::collections::{BTreeSet, HashSet};
 use strobe_wire::settings::duration_ms;
@@ -14,7 +15,11 @@ pub(crate) fn write(args: &ExportArgs, answer: &Value) -> Result<(), ExportError
     let series = match answer["data"]["resultType"].as_str() {
         Some("scalar") => &scalar,
         Some("vector" | "matrix") => result.as_array().map(Vec::as_slice).unwrap_or_default(),
-        _ => return Err("only numbers can be exported; the result is a string".to_owned().into()),
+        _ => {
+            return Err(
+                CliError::usage("only numbers can be exported; the result is a string").into()
+            );
+        }
     };
 
     let label_sets = series.iter().filter_map(|series| series["metric"].as_object());
@@ -31,7 +36,7 @@ pub(crate) fn write(args: &ExportArgs, answer: &Value) -> Result<(), ExportError
 
         let points = series["values"].as_array().into_iter().flatten().chain(series.get("value"));
         for point in points {
-            let malformed = || format!("cannot export the sample {point}");
+            let malformed = || CliError::AnswerLacks("valid samples");
             row[0] = Cell::Time(time_ns(&point[0]).ok_or_else(malformed)?);
             let number = point[1].as_str().and_then(|text| text.parse().ok());
             row[1] = Cell::Number(number.ok_or_else(malformed)?);
@@ -42,11 +47,11 @@ pub(crate) fn write(args: &ExportArgs, answer: &Value) -> Result<(), ExportError
 }
 
 /// Returns the step of a range query: the one that was asked for, or whole seconds that give about 1,000 points.
-pub(crate) fn step_ms(option: Option<&str>, range_ms: u64) -> Result<u64, String> {
+pub(crate) fn step_ms(option: Option<&str>, range_ms: u64) -> Result<u64, CliError> {
     match option.map(duration_ms) {
         None => Ok(range_ms.div_ceil(DEFAULT_POINTS * 1000).max(1) * 1000),
-        Some(Ok(0)) => Err("--step: must be more than 0".to_owned()),
-        Some(parsed) => parsed.map_err(|why| format!("--step: {why}")),
+        Some(Ok(0)) => Err(CliError::usage("--step: must be more than 0")),
+        Some(parsed) => parsed.map_err(CliError::input("--step")),
     }
 }
 

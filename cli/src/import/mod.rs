@@ -8,6 +8,7 @@ mod plan;
 mod upload;
 
 use crate::ask::{BrokerTarget, PollingClient, call};
+use crate::error::CliError;
 use crate::output::{complain, print};
 use crate::progress::{bar, draw};
 use crate::series::parse_time;
@@ -71,9 +72,9 @@ struct ImportRun<'a> {
     damaged_blocks: BTreeSet<PathBuf>,
 }
 
-pub(crate) fn run(command: &ImportCommand) -> Result<(), String> {
+pub(crate) fn run(command: &ImportCommand) -> Result<(), CliError> {
     let ImportCommand::Prometheus(args) = command;
-    let dirs = block_dirs(&args.from).map_err(|why| format!("{}: {why}", args.from.display()))?;
+    let dirs = block_dirs(&args.from).map_err(CliError::input(args.from.display()))?;
     let client = PollingClient::new(&args.to)?;
     let mut import = ImportRun::new(args, &client)?;
     let mut blocks = Vec::from_iter(dirs.iter().filter_map(|dir| {
@@ -88,11 +89,11 @@ pub(crate) fn run(command: &ImportCommand) -> Result<(), String> {
         );
     }
     if blocks.is_empty() {
-        return Err(format!(
+        return Err(CliError::usage(format!(
             "{} has no readable blocks{}",
             args.from.display(),
             args.end.map_or("", |_| " before --end")
-        ));
+        )));
     }
     let keeps_all = import.retention.print_plan(&blocks, wall_ms());
     let unknown = blocks.iter().find_map(|block| Some((&block.ulid, block.unknown_encoding()?)));
@@ -105,13 +106,12 @@ pub(crate) fn run(command: &ImportCommand) -> Result<(), String> {
         return Ok(());
     }
     if unknown.is_some() && !args.yes {
-        return Err("nothing was imported: accept this with --yes".to_owned());
+        return Err(CliError::Unconfirmed("nothing was imported: accept this with --yes"));
     }
     if !keeps_all && !args.yes {
-        return Err(
-            "nothing was imported: change the broker's settings, or accept this with --yes"
-                .to_owned(),
-        );
+        return Err(CliError::Unconfirmed(
+            "nothing was imported: change the broker's settings, or accept this with --yes",
+        ));
     }
 
     import.resume(args);
@@ -119,12 +119,12 @@ pub(crate) fn run(command: &ImportCommand) -> Result<(), String> {
         blocks.iter().map(|it| it.samples_from(import.retention.oldest_ms(wall_ms()))).sum();
     let sent = blocks.iter().try_for_each(|block| import.send_block(block));
     draw("");
-    sent.map_err(|why| format!("{why}; the same command resumes the import"))?;
+    sent.map_err(|why| why.advise("the same command resumes the import"))?;
     import.finish()
 }
 
 impl<'a> ImportRun<'a> {
-    fn new(args: &ImportArgs, client: &'a PollingClient<'a>) -> Result<Self, String> {
+    fn new(args: &ImportArgs, client: &'a PollingClient<'a>) -> Result<Self, CliError> {
         let retention = call(&args.to, "GET", "/api/strobe/v1/store/retention", "")?;
         let cache = env::var_os("XDG_CACHE_HOME")
             .map(PathBuf::from)
@@ -136,7 +136,7 @@ impl<'a> ImportRun<'a> {
         Ok(Self {
             client,
             retention: serde_json::from_str(&retention)
-                .map_err(|why| format!("the broker's retention cannot be read: {why}"))?,
+                .map_err(CliError::action("read the broker's retention"))?,
             resume_path: cache.unwrap_or_default().join(format!("strobe/import-{key:016x}")),
             stored_slices: BTreeSet::new(),
             expected_samples: 0.0,
@@ -168,7 +168,7 @@ impl<'a> ImportRun<'a> {
         }
     }
 
-    fn send_block(&mut self, info: &BlockInfo) -> Result<(), String> {
+    fn send_block(&mut self, info: &BlockInfo) -> Result<(), CliError> {
         let Ok(block) =
             BlockReader::open(&info.dir).map_err(|why| self.report(&info.dir, "skipped", &why))
         else {
@@ -311,7 +311,7 @@ impl<'a> ImportRun<'a> {
         }
     }
 
-    fn finish(self) -> Result<(), String> {
+    fn finish(self) -> Result<(), CliError> {
         let Self { sent_samples, refused_samples, .. } = self;
         if let Some(why) = &self.conflicts.doubt {
             complain(&foreign::line(&format!(
@@ -319,17 +319,17 @@ impl<'a> ImportRun<'a> {
             )));
         }
         if refused_samples > 0 || !self.damaged_blocks.is_empty() {
-            return Err(format!(
+            return Err(CliError::Unsuccessful(format!(
                 "the import is incomplete (samples sent: {sent_samples}, rejected: {refused_samples}; damaged blocks: {}); the same command retries what is missing",
                 self.damaged_blocks.len()
-            ));
+            )));
         }
         self.forget_progress();
         if let Some(example) = &self.conflicts.example {
-            return Err(foreign::line(&format!(
+            return Err(CliError::Unsuccessful(foreign::line(&format!(
                 "{} of {sent_samples} samples were ignored, because their times have other values already; for example, {example}. To replace samples, use `strobe series delete` and `strobe series clean`, and import again",
                 self.conflicts.count
-            )).into_owned());
+            )).into_owned()));
         }
         print(&format!("Imported {sent_samples} samples."));
         if self.skipped_chunks > 0 {

@@ -1,6 +1,7 @@
 //! Sends messages to the broker while the next ones are being decoded.
 
-use crate::ask::{PollError, PollingClient};
+use crate::ask::PollingClient;
+use crate::error::CliError;
 use crate::output::complain;
 use crate::progress::draw;
 use serde::Deserialize;
@@ -47,21 +48,19 @@ impl ImportConflicts {
         let request =
             ApiRequest { path: "/api/strobe/v1/store/conflicts".to_owned(), ..write.clone() };
         let answer = match client.send(request) {
-            Err(PollError::Final(why)) => {
-                return Self { doubt: Some(why), is_refused: true, ..Self::default() };
+            Err(why) if !why.is_temporary() => {
+                return Self { doubt: Some(why.to_string()), is_refused: true, ..Self::default() };
             }
-            Err(PollError::Temporary(why)) => Err(why),
+            Err(why) => Err(why),
             Ok(text) => Ok(text),
         };
-        match answer
-            .and_then(|text| serde_json::from_str::<Self>(&text).map_err(|why| why.to_string()))
-        {
+        match answer.and_then(|text| serde_json::from_str::<Self>(&text).map_err(CliError::from)) {
             Ok(found) if found.is_complete => found,
             Ok(found) => {
                 let why = "only rollups are left of their time, or a broker did not answer";
                 Self { doubt: Some(why.to_owned()), ..found }
             }
-            Err(why) => Self { doubt: Some(why), ..Self::default() },
+            Err(why) => Self { doubt: Some(why.to_string()), ..Self::default() },
         }
     }
 }
@@ -88,7 +87,7 @@ pub(super) fn upload(
     client: &PollingClient<'_>,
     messages: Receiver<Vec<u8>>,
     compares: bool,
-) -> Result<UploadRefusals, String> {
+) -> Result<UploadRefusals, CliError> {
     let mut refusals = UploadRefusals::default();
     for message in messages {
         let request = ApiRequest {
@@ -102,31 +101,31 @@ pub(super) fn upload(
             refusals.conflicts.add(ImportConflicts::find(client, &request));
         }
         if let Err(why) = send_with_retries(client, &request) {
-            match WriteTally::refused_in(&why) {
+            match WriteTally::refused_in(&why.to_string()) {
                 0 => return Err(why),
                 samples => refusals.samples += samples,
             }
-            refusals.first.get_or_insert(why);
+            refusals.first.get_or_insert(why.to_string());
         }
     }
     Ok(refusals)
 }
 
 #[expect(clippy::disallowed_methods, reason = "it waits for a broker that is busy or restarting")]
-fn send_with_retries(client: &PollingClient<'_>, request: &ApiRequest) -> Result<(), String> {
+fn send_with_retries(client: &PollingClient<'_>, request: &ApiRequest) -> Result<(), CliError> {
     let mut back_off = BackOff::even(Duration::from_millis(125), PAUSE_MAX);
     loop {
         let pause = back_off.failed_evenly();
         match client.send(request.clone()) {
             Ok(_) => return Ok(()),
-            Err(PollError::Temporary(why)) if pause < PAUSE_MAX => {
+            Err(why) if why.is_temporary() && pause < PAUSE_MAX => {
                 if pause == Duration::from_secs(2) {
                     draw("");
                     complain(&format!("{why}; retrying"));
                 }
                 std::thread::sleep(pause);
             }
-            Err(PollError::Temporary(why) | PollError::Final(why)) => return Err(why),
+            Err(why) => return Err(why),
         }
     }
 }

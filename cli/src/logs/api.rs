@@ -1,7 +1,8 @@
 //! The requests that `strobe logs` sends.
 
-use crate::ask::{BrokerTarget, PollError, PollingClient, percent_encode, post_form};
+use crate::ask::{BrokerTarget, PollingClient, percent_encode, post_form};
 use crate::client::parse_answer;
+use crate::error::CliError;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
@@ -24,7 +25,7 @@ struct ContextList {
 }
 
 impl<'a> LogApi<'a> {
-    pub(super) fn new(to: &'a BrokerTarget) -> Result<Self, String> {
+    pub(super) fn new(to: &'a BrokerTarget) -> Result<Self, CliError> {
         Ok(Self { to, polls: PollingClient::new(to)? })
     }
 
@@ -32,15 +33,15 @@ impl<'a> LogApi<'a> {
         &self,
         path: &str,
         params: &RequestParams,
-    ) -> Result<T, String> {
+    ) -> Result<T, CliError> {
         decode(&crate::ask::call(self.to, "GET", path, &params.0).map_err(explain)?)
     }
 
-    pub(super) fn post(&self, path: &str, params: RequestParams) -> Result<Value, String> {
+    pub(super) fn post(&self, path: &str, params: RequestParams) -> Result<Value, CliError> {
         parse_answer(&self.post_text(path, params)?)
     }
 
-    pub(super) fn page(&self, params: RequestParams) -> Result<LinePage, String> {
+    pub(super) fn page(&self, params: RequestParams) -> Result<LinePage, CliError> {
         decode(&self.post_text("/api/strobe/v1/logs/lines", params)?)
     }
 
@@ -50,7 +51,7 @@ impl<'a> LogApi<'a> {
         lines: &[ResultLine],
         before: usize,
         after: usize,
-    ) -> Result<Vec<LineContext>, String> {
+    ) -> Result<Vec<LineContext>, CliError> {
         let places = lines.iter().take(CONTEXTS_PER_REQUEST).map(|line| {
             let labels = line.stream.iter().map(|it| (it.name.clone(), it.value.as_str().into()));
             json!({ "stream": labels.collect::<Map<_, _>>(), "key": format_key(line.key) })
@@ -61,14 +62,14 @@ impl<'a> LogApi<'a> {
         let text = crate::ask::call_with_body(self.to, "POST", path, "", &body.to_string())?;
         Some(decode::<ContextList>(&text)?.contexts)
             .filter(|contexts| !contexts.is_empty())
-            .ok_or_else(|| "the broker returned no context".to_owned())
+            .ok_or(CliError::AnswerLacks("context"))
     }
 
-    pub(super) fn begin_tail(&self, params: &RequestParams) -> Result<TailPage, String> {
+    pub(super) fn begin_tail(&self, params: &RequestParams) -> Result<TailPage, CliError> {
         self.get(TAIL_PATH, params)
     }
 
-    pub(super) fn poll_tail(&self, query: &str, cursor: &str) -> Result<TailPage, PollError> {
+    pub(super) fn poll_tail(&self, query: &str, cursor: &str) -> Result<TailPage, CliError> {
         let request = ApiRequest {
             method: "POST".to_owned(),
             path: TAIL_PATH.to_owned(),
@@ -76,10 +77,10 @@ impl<'a> LogApi<'a> {
             body: RequestParams::of_query(query).with("cursor", cursor).0.into_bytes(),
             ..ApiRequest::default()
         };
-        decode(&self.polls.send(request)?).map_err(PollError::Final)
+        decode(&self.polls.send(request)?)
     }
 
-    fn post_text(&self, path: &str, params: RequestParams) -> Result<String, String> {
+    fn post_text(&self, path: &str, params: RequestParams) -> Result<String, CliError> {
         post_form(self.to, path, params.0).map_err(explain)
     }
 }
@@ -105,16 +106,16 @@ impl RequestParams {
     }
 }
 
-fn decode<T: DeserializeOwned>(text: &str) -> Result<T, String> {
-    serde_json::from_str(text).map_err(|why| format!("the response is malformed: {why}"))
+fn decode<T: DeserializeOwned>(text: &str) -> Result<T, CliError> {
+    serde_json::from_str(text).map_err(CliError::MalformedAnswer)
 }
 
-fn explain(why: String) -> String {
-    match why.ends_with("is not a path of this API") {
-        true => {
-            format!("{why}; either the broker is too old, or this needs an administrator's key")
+fn explain(why: CliError) -> CliError {
+    match why.request() {
+        Some(crate::request_error::RequestError::NoRoute { .. }) => {
+            why.advise("this needs an administrator's key")
         }
-        false => why,
+        _ => why,
     }
 }
 

@@ -3,6 +3,7 @@
 use super::api::{LogApi, RequestParams};
 use super::query_text::{SearchKind, SearchQuery};
 use super::time_range::{SearchRange, TimeArgs, now_ns};
+use crate::error::CliError;
 use crate::export::table::{Cell, Column, ColumnKind};
 use crate::export::{ExportArgs, ExportError, ExportWriter, command_result, samples};
 use base64::Engine;
@@ -26,12 +27,12 @@ pub(super) struct LogExportArgs {
     file: ExportArgs,
 }
 
-pub(super) fn run(api: &LogApi<'_>, args: &LogExportArgs) -> Result<(), String> {
+pub(super) fn run(api: &LogApi<'_>, args: &LogExportArgs) -> Result<(), CliError> {
     let query = SearchQuery::of_words(&args.query, args.ignore_case)?;
     let range = args.time.range(now_ns())?;
     command_result(match query.kind {
         SearchKind::Lines { .. } if args.step.is_some() => {
-            return Err("--step applies to metric queries, not to log queries".to_owned());
+            return Err(CliError::usage("--step applies to metric queries, not to log queries"));
         }
         SearchKind::Lines { .. } => export_lines(api, &query.text, range, &args.file),
         SearchKind::Metric => export_samples(api, &query.text, range, args),
@@ -70,12 +71,13 @@ fn export_lines(
     let mut after = String::new();
     loop {
         let page = api.page(params.clone().with("after", &after))?;
-        page.warnings.iter().for_each(|warning| export.warn(warning));
+        page.warnings.iter().for_each(|warning| export.warn(&warning.to_string()));
         page.lines.iter().try_for_each(|line| add_line(&mut export, line))?;
         if !page.has_more {
             return export.finish();
         }
-        let last = page.lines.last().ok_or_else(|| EMPTY_PAGE.to_owned())?;
+        let last =
+            page.lines.last().ok_or_else(|| CliError::Unsuccessful(EMPTY_PAGE.to_owned()))?;
         after = format_key(last.key);
     }
 }

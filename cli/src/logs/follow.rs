@@ -3,7 +3,6 @@
 use super::api::RequestParams;
 use super::printer::{LinePrinter, LineRole, OutputError};
 use super::search::LineSearch;
-use crate::ask::PollError;
 use std::collections::{HashSet, VecDeque};
 use std::time::Duration;
 use strobe_wire::logs::EntryKey;
@@ -64,12 +63,12 @@ fn poll(
                 }
                 return Ok(page);
             }
-            Err(PollError::Final(why)) => return Err(why.into()),
-            Err(PollError::Temporary(why)) if !has_failed => {
+            Err(why) if !why.is_temporary() => return Err(why.into()),
+            Err(why) if !has_failed => {
                 printer.note(&format!("{why}; retrying"))?;
                 has_failed = true;
             }
-            Err(PollError::Temporary(_)) => {}
+            Err(_) => {}
         }
         printer.pause(RETRY_INTERVAL)?;
     }

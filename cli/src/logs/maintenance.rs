@@ -3,6 +3,7 @@
 use super::api::{LogApi, RequestParams};
 use super::time_range::{format_time, now_ns, parse_time};
 use crate::client::cell;
+use crate::error::CliError;
 use crate::output::print;
 use crate::query::print_warnings;
 use serde::Deserialize;
@@ -37,13 +38,13 @@ struct CompactionStatus {
 }
 
 #[expect(clippy::disallowed_methods, reason = "a command that waits for the broker")]
-pub(super) fn compact(api: &LogApi<'_>) -> Result<(), String> {
+pub(super) fn compact(api: &LogApi<'_>) -> Result<(), CliError> {
     let started = api.post(COMPACT_PATH, RequestParams::default())?;
     let params = RequestParams::default().with("ticket", &cell(&started["ticket"]));
     loop {
         match api.get(COMPACT_PATH, &params)? {
             CompactionStatus { error: Some(why), .. } => {
-                return Err(format!("compaction failed: {why}"));
+                return Err(CliError::Unsuccessful(format!("compaction failed: {why}")));
             }
             CompactionStatus { is_done: true, bytes, entries, .. } => {
                 print(&format!("Compacted: {entries} lines take {bytes} bytes."));
@@ -54,20 +55,24 @@ pub(super) fn compact(api: &LogApi<'_>) -> Result<(), String> {
     }
 }
 
-pub(super) fn delete(api: &LogApi<'_>, args: &DeleteArgs) -> Result<(), String> {
-    let LogQlExpr::Log(log) = parse(&args.selector).map_err(|why| why.to_string())? else {
-        return Err("expected a stream selector with line filters, not a metric query".to_owned());
+pub(super) fn delete(api: &LogApi<'_>, args: &DeleteArgs) -> Result<(), CliError> {
+    let LogQlExpr::Log(log) = parse(&args.selector).map_err(CliError::library)? else {
+        return Err(CliError::usage(
+            "expected a stream selector with line filters, not a metric query",
+        ));
     };
     let now_ns = now_ns();
     let range = parse_time("--from", &args.from, now_ns)?..parse_time("--to", &args.to, now_ns)?;
     if range.is_empty() {
-        return Err("--from must be before --to".to_owned());
+        return Err(CliError::usage("--from must be before --to"));
     }
 
     let what = format!("{log} from {} to {}", format_time(range.start), format_time(range.end));
     if !args.yes {
         if !io::stdin().is_terminal() {
-            return Err(format!("this would permanently delete {what}; confirm with --yes"));
+            return Err(CliError::usage(format!(
+                "this would permanently delete {what}; confirm with --yes"
+            )));
         }
         let lines = count(api, &log, &range).unwrap_or_else(|| "all".to_owned());
         confirm(&format!("Permanently delete {lines} lines of {what}? Type yes to confirm:"))?;
@@ -93,13 +98,13 @@ fn count(api: &LogApi<'_>, log: &LogExpr, range: &Range<i64>) -> Option<String> 
     answer["warnings"][0].is_null().then(|| count.to_owned())
 }
 
-fn confirm(question: &str) -> Result<(), String> {
+fn confirm(question: &str) -> Result<(), CliError> {
     complain(question);
     let mut reply = String::new();
-    io::stdin().read_line(&mut reply).map_err(|why| format!("standard input: {why}"))?;
+    io::stdin().read_line(&mut reply).map_err(CliError::input("standard input"))?;
     match reply.trim().to_ascii_lowercase().as_str() {
         "yes" | "y" => Ok(()),
-        _ => Err("nothing was deleted".to_owned()),
+        _ => Err(CliError::Unconfirmed("nothing was deleted")),
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::api::{LogApi, RequestParams};
 use super::time_range::{TimeArgs, now_ns};
+use crate::error::CliError;
 use crate::output::print;
 use crate::query::{format_data, print_warnings};
 
@@ -10,7 +11,7 @@ pub(super) fn run(
     query: &str,
     time: &TimeArgs,
     is_json: bool,
-) -> Result<(), String> {
+) -> Result<(), CliError> {
     let range = time.range(now_ns())?;
     let params = RequestParams::of_query(query);
     let answer = if time.has_start() {

@@ -18,6 +18,7 @@ mod statistics;
 mod time_range;
 
 use crate::ask::BrokerTarget;
+use crate::error::CliError;
 use api::LogApi;
 use printer::{LinePrinter, OutputError, OutputFormat};
 use query_text::{SearchKind, SearchQuery};
@@ -82,7 +83,7 @@ enum LogsCommand {
 }
 
 /// Returns the LogQL for a filter that was typed as one text: a log query, or words that a line must all contain.
-pub(crate) fn line_query(filter: &str) -> Result<String, String> {
+pub(crate) fn line_query(filter: &str) -> Result<String, CliError> {
     let filter = filter.trim();
     let words = match filter.starts_with(['{', '|']) {
         true => vec![filter.to_owned()],
@@ -90,15 +91,17 @@ pub(crate) fn line_query(filter: &str) -> Result<String, String> {
     };
     match SearchQuery::of_words(&words, false)? {
         SearchQuery { text, kind: SearchKind::Lines { .. } } => Ok(text),
-        _ => Err("expected words or a log query, but found a metric query".to_owned()),
+        _ => Err(CliError::usage("expected words or a log query, but found a metric query")),
     }
 }
 
-pub(crate) fn run(args: &LogsArgs) -> Result<(), String> {
+pub(crate) fn run(args: &LogsArgs) -> Result<(), CliError> {
     // A command that works on a file must not fail over the options that choose a broker.
     let api = || LogApi::new(&args.to);
     match &args.command {
-        Some(_) if args.search != SearchArgs::default() => Err(SUBCOMMAND_WITH_OPTIONS.to_owned()),
+        Some(_) if args.search != SearchArgs::default() => {
+            Err(CliError::usage(SUBCOMMAND_WITH_OPTIONS))
+        }
         Some(LogsCommand::Export(args)) => export::run(&api()?, args),
         Some(LogsCommand::Patterns(args)) => patterns::run(args, api),
         Some(LogsCommand::Top(args)) => statistics::top(&api()?, args),
@@ -119,9 +122,10 @@ fn search(api: &LogApi<'_>, args: &SearchArgs) -> Result<(), OutputError> {
     let highlight = match query.kind {
         SearchKind::Lines { highlight } => highlight,
         SearchKind::Metric if args.follow || args.raw || args.context.is_some() => {
-            return Err("-f, -C and --raw apply to log queries, not to metric queries"
-                .to_owned()
-                .into());
+            return Err(CliError::usage(
+                "-f, -C and --raw apply to log queries, not to metric queries",
+            )
+            .into());
         }
         SearchKind::Metric => return Ok(metrics::run(api, &query.text, &args.time, args.json)?),
     };

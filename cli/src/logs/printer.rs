@@ -10,6 +10,7 @@
 //! `--raw` into anything but a terminal.
 
 use super::time_range::format_time;
+use crate::error::CliError;
 use crate::output::complain;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use regex::bytes::Regex;
@@ -46,7 +47,7 @@ pub(super) enum LineRole {
 pub(super) enum OutputError {
     /// The reader has seen enough, which is no failure.
     ClosedPipe,
-    Failed(String),
+    Failed(CliError),
 }
 
 struct LineStyle {
@@ -77,7 +78,7 @@ impl LinePrinter {
             }
             if line.marks.is_truncated {
                 self.warn_once(&[
-                    "some lines were too long, and only their beginning is stored".into()
+                    "some lines were too long, and only their beginning is stored".to_owned()
                 ])?;
             }
             if !self.style.is_terminal {
@@ -107,10 +108,10 @@ impl LinePrinter {
     }
 
     /// Leaves out the warnings that earlier pages had too.
-    pub(super) fn warn_once(&mut self, warnings: &[String]) -> Result<(), OutputError> {
-        for warning in warnings {
+    pub(super) fn warn_once(&mut self, warnings: &[impl ToString]) -> Result<(), OutputError> {
+        for warning in warnings.iter().map(ToString::to_string) {
             if self.warned.insert(warning.clone()) {
-                self.warn(warning)?;
+                self.warn(&warning)?;
             }
         }
         Ok(())
@@ -213,8 +214,8 @@ fn render_json(line: &ResultLine, role: LineRole) -> String {
     foreign::line(&json).into_owned()
 }
 
-impl From<String> for OutputError {
-    fn from(why: String) -> Self {
+impl From<CliError> for OutputError {
+    fn from(why: CliError) -> Self {
         Self::Failed(why)
     }
 }
@@ -223,7 +224,7 @@ impl From<io::Error> for OutputError {
     fn from(why: io::Error) -> Self {
         match why.kind() {
             ErrorKind::BrokenPipe => Self::ClosedPipe,
-            _ => Self::Failed(format!("standard output: {why}")),
+            _ => Self::Failed(CliError::input("standard output")(why)),
         }
     }
 }

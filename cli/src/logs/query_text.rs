@@ -1,5 +1,6 @@
 //! Turns the words of the command line into LogQL, and finds what to highlight.
 
+use crate::error::CliError;
 use regex::bytes::Regex;
 use std::fmt::Write as _;
 use strobe_logql::syntax::ast::{
@@ -20,23 +21,26 @@ pub(super) enum SearchKind {
 
 impl SearchQuery {
     /// The first word may be LogQL, or a pipeline without a selector. Every other word becomes a line filter.
-    pub(super) fn of_words(words: &[String], ignores_case: bool) -> Result<Self, String> {
+    pub(super) fn of_words(words: &[String], ignores_case: bool) -> Result<Self, CliError> {
         let (start, phrases) = match words.split_first() {
             Some((first, rest)) if is_logql(first) => (first.clone(), rest),
             Some((first, rest)) if is_pipeline(first) => (format!("{ALL_STREAMS} {first}"), rest),
             _ => (ALL_STREAMS.to_owned(), words),
         };
 
-        let expr = parse(&start).map_err(|why| format!("{why}\n{LITERAL_HINT}"))?;
+        let expr =
+            parse(&start).map_err(|why| CliError::usage(format!("{why}\n{LITERAL_HINT}")))?;
         if phrases.is_empty() && ignores_case {
-            return Err(r#"-i applies to words and phrases; in LogQL, write |~ "(?i)word""#.into());
+            return Err(CliError::usage(
+                r#"-i applies to words and phrases; in LogQL, write |~ "(?i)word""#,
+            ));
         }
         let LogQlExpr::Log(mut log) = expr else {
             return match phrases.first() {
                 None => Ok(Self { text: start, kind: SearchKind::Metric }),
-                Some(word) => {
-                    Err(format!("unexpected {word:?} after a metric query; quote the whole query"))
-                }
+                Some(word) => Err(CliError::usage(format!(
+                    "unexpected {word:?} after a metric query; quote the whole query"
+                ))),
             };
         };
 
@@ -108,7 +112,7 @@ const LITERAL_HINT: &str = "To search for such a text itself, write it as a filt
 mod tests {
     use super::*;
 
-    fn query(words: &[&str], ignores_case: bool) -> Result<SearchQuery, String> {
+    fn query(words: &[&str], ignores_case: bool) -> Result<SearchQuery, CliError> {
         SearchQuery::of_words(&Vec::from_iter(words.iter().map(|&word| word.into())), ignores_case)
     }
 

@@ -107,7 +107,7 @@ impl LineSearch<'_> {
 
         // Without a line to continue from, the same page would be asked for without end.
         if page.has_more && page.lines.is_empty() {
-            return Err("the broker returned an empty page before the end".to_owned().into());
+            return Err(crate::error::CliError::AnswerLacks("lines before its last page").into());
         }
         Ok(page)
     }

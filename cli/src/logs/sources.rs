@@ -3,6 +3,7 @@
 use super::api::{LogApi, RequestParams};
 use crate::ask::BrokerTarget;
 use crate::client::{cell, items};
+use crate::error::CliError;
 use crate::output::{complain, print, table};
 use crate::query::print_warnings;
 use crate::settings::state_dir;
@@ -21,7 +22,7 @@ pub(super) struct SourcesArgs {
     json: bool,
 }
 
-pub(super) fn run(to: &BrokerTarget, args: &SourcesArgs) -> Result<(), String> {
+pub(super) fn run(to: &BrokerTarget, args: &SourcesArgs) -> Result<(), CliError> {
     if !args.fleet && to.url.is_none() {
         if let Some(rows) = local_rows(to)? {
             args.print(&COLUMNS, &rows);
@@ -62,7 +63,7 @@ impl SourcesArgs {
 }
 
 /// Tries the agent of `strobe up`, one that has the directory to itself, and the packaged one.
-fn local_rows(to: &BrokerTarget) -> Result<Option<Vec<Vec<String>>>, String> {
+fn local_rows(to: &BrokerTarget) -> Result<Option<Vec<Vec<String>>>, CliError> {
     let dir = state_dir(to.dir.as_deref())?;
     let packaged = to.dir.is_none().then(|| "/var/lib/strobe-agent".into());
     for dir in [dir.join("agent"), dir].into_iter().chain(packaged) {
@@ -73,13 +74,15 @@ fn local_rows(to: &BrokerTarget) -> Result<Option<Vec<Vec<String>>>, String> {
             }
             Err(why)
                 if matches!(why.kind(), ErrorKind::NotFound | ErrorKind::ConnectionRefused) => {}
-            Err(why) => return Err(format!("cannot ask the agent in {}: {why}", dir.display())),
+            Err(why) => {
+                return Err(CliError::action(format!("ask the agent in {}", dir.display()))(why));
+            }
         }
     }
     Ok(None)
 }
 
-fn fleet_rows(api: &LogApi<'_>) -> Result<Vec<Vec<String>>, String> {
+fn fleet_rows(api: &LogApi<'_>) -> Result<Vec<Vec<String>>, CliError> {
     let names = FLEET_COLUMNS.map(|[_, name]| name);
     let query = RequestParams::of_query(&format!("{{__name__=~\"{}\"}}", names.join("|")));
     let answer: Value = api.get("/api/v1/query", &query)?;

@@ -4,6 +4,7 @@ use super::api::{LogApi, RequestParams};
 use super::line_query;
 use super::time_range::{TimeArgs, now_ns};
 use crate::client::{cell, items};
+use crate::error::CliError;
 use crate::output::{complain, print};
 use crate::query::print_warnings;
 use serde_json::Value;
@@ -35,7 +36,7 @@ pub(super) struct SummaryRequest<'a> {
     pub(super) is_json: bool,
 }
 
-pub(super) fn top(api: &LogApi<'_>, args: &LogTopArgs) -> Result<(), String> {
+pub(super) fn top(api: &LogApi<'_>, args: &LogTopArgs) -> Result<(), CliError> {
     let request = SummaryRequest {
         query: args.query.as_deref(),
         time: &args.time,
@@ -45,14 +46,14 @@ pub(super) fn top(api: &LogApi<'_>, args: &LogTopArgs) -> Result<(), String> {
     match args.field.as_str() {
         "patterns" => patterns(api, request),
         "services" => values(api, "service_name", request),
-        query if query.starts_with(['{', '|']) => Err(format!(
+        query if query.starts_with(['{', '|']) => Err(CliError::usage(format!(
             "expected a field before the query, as in: strobe logs top services '{query}'"
-        )),
+        ))),
         field => values(api, field, request),
     }
 }
 
-pub(super) fn patterns(api: &LogApi<'_>, request: SummaryRequest<'_>) -> Result<(), String> {
+pub(super) fn patterns(api: &LogApi<'_>, request: SummaryRequest<'_>) -> Result<(), CliError> {
     let answer = api.post("/api/strobe/v1/logs/patterns", request.params()?)?;
     let listed = items(&answer["patterns"]);
     let service = |pattern: &Value| foreign::line(&cell(&pattern["service_name"])).to_string();
@@ -80,7 +81,7 @@ pub(super) fn patterns(api: &LogApi<'_>, request: SummaryRequest<'_>) -> Result<
     Ok(())
 }
 
-fn values(api: &LogApi<'_>, field: &str, request: SummaryRequest<'_>) -> Result<(), String> {
+fn values(api: &LogApi<'_>, field: &str, request: SummaryRequest<'_>) -> Result<(), CliError> {
     let answer = api.post("/api/strobe/v1/logs/top", request.params()?.with("field", field))?;
     let listed = items(&answer["values"]);
     let rows = listed.iter().map(|it| {
@@ -105,7 +106,7 @@ fn values(api: &LogApi<'_>, field: &str, request: SummaryRequest<'_>) -> Result<
 }
 
 impl SummaryRequest<'_> {
-    fn params(self) -> Result<RequestParams, String> {
+    fn params(self) -> Result<RequestParams, CliError> {
         let range = self.time.range(now_ns())?;
         Ok(RequestParams::of_query(&line_query(self.query.unwrap_or_default())?)
             .with_seconds("start", range.start_ns)

@@ -1,5 +1,6 @@
 //! The options that choose a range of time, and how times are shown.
 
+use crate::error::CliError;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::Offset;
@@ -32,19 +33,19 @@ impl TimeArgs {
         self.since.is_some() || self.from.is_some()
     }
 
-    pub(super) fn range(&self, now_ns: i64) -> Result<SearchRange, String> {
+    pub(super) fn range(&self, now_ns: i64) -> Result<SearchRange, CliError> {
         let end_ns = self.to.as_ref().map_or(Ok(now_ns), |to| parse_time("--to", to, now_ns))?;
         let start_ns = match &self.from {
             Some(from) => parse_time("--from", from, now_ns)?,
             None => duration_ms(self.since.as_deref().unwrap_or("1h"))
                 .map(|ms| before(end_ns, ms))
-                .map_err(|why| format!("--since: {why}"))?,
+                .map_err(CliError::input("--since"))?,
         };
 
         let range = SearchRange { start_ns, end_ns, is_open: self.to.is_none() };
         match start_ns < range.end_of_lines_ns() {
             true => Ok(range),
-            false => Err(format!("the range {range} is empty")),
+            false => Err(CliError::usage(format!("the range {range} is empty"))),
         }
     }
 }
@@ -66,7 +67,7 @@ pub(super) fn now_ns() -> i64 {
     crate::up::wall_ms().saturating_add(1).saturating_mul(1_000_000)
 }
 
-pub(super) fn parse_time(option: &str, text: &str, now_ns: i64) -> Result<i64, String> {
+pub(super) fn parse_time(option: &str, text: &str, now_ns: i64) -> Result<i64, CliError> {
     if let Ok(ms) = duration_ms(text) {
         return Ok(before(now_ns, ms));
     }
@@ -79,12 +80,12 @@ pub(super) fn parse_time(option: &str, text: &str, now_ns: i64) -> Result<i64, S
             text.parse().or_else(|_| Offset::UTC.to_timestamp(text.parse::<DateTime>()?)).ok()
         }
     };
-    time.and_then(|time| i64::try_from(time.as_nanosecond().max(0)).ok()).ok_or_else(|| {
+    time.and_then(|time| i64::try_from(time.as_nanosecond().max(0)).ok()).ok_or_else(|| CliError::usage({
         format!(
             "{option}: {text:?} is not a time; expected 2026-01-31T12:00:00+01:00, '2026-01-31 11:00' \
              (UTC), Unix seconds, or a duration such as 2h"
         )
-    })
+    }))
 }
 
 /// Formats a time as RFC 3339 in UTC, with milliseconds.
@@ -124,6 +125,6 @@ mod tests {
         for text in ["2026", "20261201", "15", "-15"] {
             assert!(parse_time("--from", text, 0).is_err(), "{text}");
         }
-        assert_eq!(parse_time("--from", "0", 5), Ok(0));
+        assert_eq!(parse_time("--from", "0", 5).map_err(|why| why.to_string()), Ok(0));
     }
 }

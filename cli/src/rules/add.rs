@@ -4,6 +4,7 @@ use super::apply::{post, print_warnings};
 use super::hosts::{hosts_with, warn_of_unknown_hosts};
 use crate::ask::BrokerTarget;
 use crate::client::{cell, items, parse_answer};
+use crate::error::CliError;
 use crate::typed_values::{listed_names, parse_alternatives, parse_threshold};
 use clap::ArgGroup;
 use serde_json::{Value, json};
@@ -53,12 +54,12 @@ pub(crate) struct NewRuleArgs {
     to: BrokerTarget,
 }
 
-pub(super) fn run(args: &NewRuleArgs) -> Result<String, String> {
+pub(super) fn run(args: &NewRuleArgs) -> Result<String, CliError> {
     if default_rule_names().contains(&args.name.as_str()) && !args.force {
-        return Err(format!(
+        return Err(CliError::usage(format!(
             "{} is a default rule; change it with `strobe rules set`, or choose another name",
             args.name
-        ));
+        )));
     }
     let mut rule = match &args.watch {
         Some(quantity) => threshold_rule(args, quantity)?,
@@ -70,7 +71,9 @@ pub(super) fn run(args: &NewRuleArgs) -> Result<String, String> {
     let compiled = post(&args.to, "compile", &json!({ "rule": rule }))?;
     warn_of_unknown_hosts(&args.to, listed_names(&[&args.host[..], &args.except].concat()).iter())?;
     if print_warnings(&compiled["warnings"]) > 0 && !args.force {
-        return Err("nothing was added; correct the rule, or add it anyway with --force".to_owned());
+        return Err(CliError::Unconfirmed(
+            "nothing was added; correct the rule, or add it anyway with --force",
+        ));
     }
 
     let file = cell(&compiled["file"]);
@@ -85,7 +88,7 @@ pub(super) fn run(args: &NewRuleArgs) -> Result<String, String> {
     ))
 }
 
-fn threshold_rule(args: &NewRuleArgs, quantity: &str) -> Result<Value, String> {
+fn threshold_rule(args: &NewRuleArgs, quantity: &str) -> Result<Value, CliError> {
     let presets = parse_answer(include_str!("presets.json"))?;
     let name = if quantity == "disk" { "filesystem" } else { quantity };
     let preset = items(&presets).iter().find(|preset| preset["name"] == name);
@@ -113,7 +116,7 @@ fn threshold_rule(args: &NewRuleArgs, quantity: &str) -> Result<Value, String> {
     }))
 }
 
-fn stopped_rule(args: &NewRuleArgs) -> Result<Value, String> {
+fn stopped_rule(args: &NewRuleArgs) -> Result<Value, CliError> {
     let kind = if args.container.is_some() { "container" } else { "service" };
     let name = args.container.as_deref().or(args.service.as_deref()).unwrap_or_default();
 
@@ -131,9 +134,9 @@ fn stopped_rule(args: &NewRuleArgs) -> Result<Value, String> {
     hosts.retain(|host| !listed_names(&args.except).contains(host));
     if hosts.is_empty() {
         let collector = if args.container.is_some() { "container" } else { "systemd" };
-        return Err(format!(
+        return Err(CliError::usage(format!(
             "no host reports a running {kind} {name:?}; check its name and that agents have --collector.{collector}, or give --host"
-        ));
+        )));
     }
 
     // Braces would begin an action of the template.

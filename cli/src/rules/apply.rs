@@ -3,6 +3,7 @@
 use super::check::{CheckedRuleFile, RuleDialect, contents, read_all};
 use crate::ask::{BrokerTarget, call, percent_encode};
 use crate::client::BrokerRequest;
+use crate::error::CliError;
 use crate::output::{complain, print};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -36,7 +37,7 @@ pub(crate) struct StoredFileArgs {
     name: String,
 }
 
-pub(super) fn run(args: &RuleApplyArgs) -> Result<(), String> {
+pub(super) fn run(args: &RuleApplyArgs) -> Result<(), CliError> {
     // All files are checked and rehearsed before the first is applied.
     let mut files = BTreeMap::new();
     for file in read_all(&args.files, args.dialect)? {
@@ -44,9 +45,9 @@ pub(super) fn run(args: &RuleApplyArgs) -> Result<(), String> {
         let name = args.name.clone().unwrap_or_else(own_name);
         // A file replaces the one of the same name, so the first of the two would be lost.
         if files.insert(name.clone(), file).is_some() {
-            return Err(format!(
+            return Err(CliError::usage(format!(
                 "two files would be stored as {name:?}; apply them separately with --name"
-            ));
+            )));
         }
     }
 
@@ -60,10 +61,9 @@ pub(super) fn run(args: &RuleApplyArgs) -> Result<(), String> {
         }
     }
     if 0 < noisy_count && !args.yes {
-        return Err(
-            "nothing was applied; see `strobe rules rehearse FILE`, or apply it anyway with --yes"
-                .to_owned(),
-        );
+        return Err(CliError::Unconfirmed(
+            "nothing was applied; see `strobe rules rehearse FILE`, or apply it anyway with --yes",
+        ));
     }
 
     for (name, file) in &files {
@@ -74,7 +74,7 @@ pub(super) fn run(args: &RuleApplyArgs) -> Result<(), String> {
     Ok(())
 }
 
-pub(super) fn show(args: &StoredFileArgs) -> Result<String, String> {
+pub(super) fn show(args: &StoredFileArgs) -> Result<String, CliError> {
     let query = format!("name={}", percent_encode(&args.name));
     let answer = parse_answer(&call(&args.to, "GET", "/api/strobe/v1/rules/file", &query)?)?;
     let text = answer["yaml"].as_str().unwrap_or_default().replace("\r\n", "\n");
@@ -82,7 +82,7 @@ pub(super) fn show(args: &StoredFileArgs) -> Result<String, String> {
     Ok(foreign::lines(text.trim_end()).into_owned())
 }
 
-pub(super) fn remove(args: &StoredFileArgs) -> Result<String, String> {
+pub(super) fn remove(args: &StoredFileArgs) -> Result<String, CliError> {
     post(&args.to, "delete", &json!({ "name": args.name }))?;
     Ok(format!("Removed {}.", foreign::line(&args.name)))
 }
@@ -96,12 +96,12 @@ pub(super) fn print_warnings(warnings: &Value) -> usize {
     warnings.len()
 }
 
-pub(super) fn parse_answer(body: &str) -> Result<Value, String> {
-    serde_json::from_str(body).map_err(|why| format!("the response is not JSON: {why}"))
+pub(super) fn parse_answer(body: &str) -> Result<Value, CliError> {
+    serde_json::from_str(body).map_err(CliError::MalformedAnswer)
 }
 
 /// Tries the new and changed rules on the past. Names those that fire too often, and returns how many do.
-fn rehearse(to: &BrokerTarget, file: &CheckedRuleFile) -> Result<usize, String> {
+fn rehearse(to: &BrokerTarget, file: &CheckedRuleFile) -> Result<usize, CliError> {
     let request = json!({ "yaml": file.text, "only_changed": true, "budget": "15s" });
     let answer = post(to, "rehearse", &request)?;
 
@@ -112,6 +112,6 @@ fn rehearse(to: &BrokerTarget, file: &CheckedRuleFile) -> Result<usize, String> 
     Ok(print_warnings(&answer["warnings"]))
 }
 
-pub(super) fn post(to: &BrokerTarget, action: &str, body: &Value) -> Result<Value, String> {
+pub(super) fn post(to: &BrokerTarget, action: &str, body: &Value) -> Result<Value, CliError> {
     BrokerRequest::to(&format!("rules/{action}")).post_json(to, body)
 }

@@ -1,5 +1,6 @@
 //! `strobe rules check`, and the reading of the files that a command names.
 
+use crate::error::CliError;
 use crate::output::{complain, print};
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -37,7 +38,7 @@ pub(super) struct CheckedRuleFile {
     pub(super) parsed: RuleFile,
 }
 
-pub(super) fn run(args: &RuleCheckArgs) -> Result<(), String> {
+pub(super) fn run(args: &RuleCheckArgs) -> Result<(), CliError> {
     let files: Vec<_> =
         read_all(&args.files, args.dialect)?.into_iter().map(|file| file.parsed).collect();
     for file in &files {
@@ -57,7 +58,7 @@ pub(super) fn run(args: &RuleCheckArgs) -> Result<(), String> {
 pub(super) fn read_all(
     patterns: &[PathBuf],
     dialect: RuleDialect,
-) -> Result<Vec<CheckedRuleFile>, String> {
+) -> Result<Vec<CheckedRuleFile>, CliError> {
     // A file that two patterns match is still one file. It is a tenant's only if no pattern names it.
     let mut paths = BTreeMap::new();
     for pattern in patterns {
@@ -74,12 +75,17 @@ pub(super) fn read_all(
     }
 
     let read = |(path, dialect): (&PathBuf, &RuleDialect)| {
-        read_one(path, *dialect).inspect_err(|why| strobe_wire::program::complain(why)).ok()
+        read_one(path, *dialect)
+            .inspect_err(|why| strobe_wire::program::complain(&why.to_string()))
+            .ok()
     };
     let files: Vec<_> = paths.iter().filter_map(read).collect();
     match paths.len() - files.len() {
         0 => Ok(files),
-        faulty => Err(format!("{faulty} of {} failed validation", counted(paths.len(), "file"))),
+        faulty => Err(CliError::Unsuccessful(format!(
+            "{faulty} of {} failed validation",
+            counted(paths.len(), "file")
+        ))),
     }
 }
 
@@ -88,7 +94,7 @@ pub(super) fn contents(file: &RuleFile) -> String {
     format!("{} in {}", counted(file.rules().count(), "rule"), counted(file.groups.len(), "group"))
 }
 
-pub(super) fn expand(pattern: &Path) -> Result<Vec<PathBuf>, String> {
+pub(super) fn expand(pattern: &Path) -> Result<Vec<PathBuf>, CliError> {
     // A path that exists is no pattern, whatever characters it has.
     let text = pattern.to_string_lossy();
     let patterns = match (pattern.is_dir(), pattern.exists()) {
@@ -104,36 +110,47 @@ pub(super) fn expand(pattern: &Path) -> Result<Vec<PathBuf>, String> {
     let options =
         glob::MatchOptions { require_literal_leading_dot: true, ..glob::MatchOptions::new() };
     for pattern in patterns {
-        for path in glob::glob_with(&pattern, options).map_err(|why| format!("{text}: {why}"))? {
-            paths.push(path.map_err(|why| why.to_string())?);
+        for path in glob::glob_with(&pattern, options).map_err(CliError::input(&text))? {
+            paths.push(path.map_err(CliError::library)?);
         }
     }
-    if paths.is_empty() { Err(format!("{text}: no rule files found")) } else { Ok(paths) }
+    if paths.is_empty() {
+        Err(CliError::usage(format!("{text}: no rule files found")))
+    } else {
+        Ok(paths)
+    }
 }
 
-fn expand_lokis(pattern: &Path) -> Result<Vec<PathBuf>, String> {
+fn expand_lokis(pattern: &Path) -> Result<Vec<PathBuf>, CliError> {
     let text = pattern.to_string_lossy();
-    let paths = loki_rule_paths(&text)?;
-    if paths.is_empty() { Err(format!("{text}: no rule files found")) } else { Ok(paths) }
+    let paths = loki_rule_paths(&text).map_err(CliError::library)?;
+    if paths.is_empty() {
+        Err(CliError::usage(format!("{text}: no rule files found")))
+    } else {
+        Ok(paths)
+    }
 }
 
-fn read_one(path: &Path, dialect: RuleDialect) -> Result<CheckedRuleFile, String> {
+fn read_one(path: &Path, dialect: RuleDialect) -> Result<CheckedRuleFile, CliError> {
     let name = path.to_string_lossy();
 
     // One byte beyond the limit is enough for the parser to name it.
     let mut bytes = Vec::new();
     let read = std::fs::File::open(path)
         .and_then(|file| file.take(FILE_BYTES_MAX as u64 + 1).read_to_end(&mut bytes));
-    read.map_err(|why| format!("{}: {why}", foreign::line(&name)))?;
+    read.map_err(CliError::input(&name))?;
 
     if dialect.loki {
-        let mut text =
-            text_file::decode(bytes).map_err(|why| format!("{}: {why}", foreign::line(&name)))?;
+        let mut text = text_file::decode(&bytes).map_err(CliError::input(&name))?;
         mark_as_lokis(&mut text);
         bytes = text.into_bytes();
     }
-    let parsed = RuleFile::parse(&name, &bytes).map_err(|why| why.to_string())?;
-    Ok(CheckedRuleFile { path: path.to_owned(), text: text_file::decode(bytes)?, parsed })
+    let parsed = RuleFile::parse(&name, &bytes).map_err(CliError::library)?;
+    Ok(CheckedRuleFile {
+        path: path.to_owned(),
+        text: text_file::decode(&bytes).map_err(CliError::library)?,
+        parsed,
+    })
 }
 
 fn counted(count: usize, noun: &str) -> String {

@@ -4,6 +4,7 @@ use super::apply::post;
 use super::hosts::warn_of_unknown_hosts;
 use crate::ask::BrokerTarget;
 use crate::client::{BrokerRequest, ListingArgs, cell, items};
+use crate::error::CliError;
 use crate::output::table;
 use crate::typed_values::{listed_names, parse_threshold};
 use serde_json::{Value, json};
@@ -34,7 +35,7 @@ pub(crate) struct RuleThresholdArgs {
     threshold: f64,
 }
 
-pub(super) fn list(args: &ListingArgs) -> Result<String, String> {
+pub(super) fn list(args: &ListingArgs) -> Result<String, CliError> {
     let row = |rule: &Value| {
         let threshold = &rule["threshold"];
         let threshold = threshold["value"]
@@ -55,23 +56,23 @@ pub(super) fn list(args: &ListingArgs) -> Result<String, String> {
     })
 }
 
-pub(super) fn disable(args: &RuleSwitchArgs) -> Result<String, String> {
+pub(super) fn disable(args: &RuleSwitchArgs) -> Result<String, CliError> {
     let hosts = args.host.as_deref().map(listed_names);
     let text = adjust(&args.rule, json!({ "is_enabled": false, "hosts": hosts }))?;
     warn_of_unknown_hosts(&args.rule.to, hosts.iter().flatten())?;
     Ok(text)
 }
 
-pub(super) fn enable(args: &RuleSwitchArgs) -> Result<String, String> {
+pub(super) fn enable(args: &RuleSwitchArgs) -> Result<String, CliError> {
     let hosts = args.host.as_deref().map(listed_names);
     adjust(&args.rule, json!({ "is_enabled": true, "hosts": hosts }))
 }
 
-pub(super) fn set(args: &RuleThresholdArgs) -> Result<String, String> {
+pub(super) fn set(args: &RuleThresholdArgs) -> Result<String, CliError> {
     adjust(&args.rule, json!({ "threshold": args.threshold }))
 }
 
-pub(super) fn reset(args: &DefaultRuleArgs) -> Result<String, String> {
+pub(super) fn reset(args: &DefaultRuleArgs) -> Result<String, CliError> {
     adjust(args, json!({ "reset": true }))
 }
 
@@ -80,7 +81,7 @@ pub(crate) fn set_always_on(
     to: &BrokerTarget,
     host: &str,
     is_always_on: bool,
-) -> Result<String, String> {
+) -> Result<String, CliError> {
     post(
         to,
         "adjust",
@@ -93,7 +94,7 @@ pub(crate) fn set_always_on(
     Ok(format!("{host} may be off without an alert. While it is on, all other rules apply."))
 }
 
-fn adjust(args: &DefaultRuleArgs, mut change: Value) -> Result<String, String> {
+fn adjust(args: &DefaultRuleArgs, mut change: Value) -> Result<String, CliError> {
     change["name"] = json!(args.name);
     let rule = post(&args.to, "adjust", &change)?;
     let meaning = if rule["is_enabled"] == true {

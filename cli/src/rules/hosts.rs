@@ -2,11 +2,12 @@
 
 use crate::ask::{BrokerTarget, call, percent_encode};
 use crate::client::{cell, items, parse_answer};
+use crate::error::CliError;
 use crate::output::complain;
 use serde_json::json;
 
 /// Returns the hosts for which an expression has a series now.
-pub(super) fn hosts_with(to: &BrokerTarget, promql: &str) -> Result<Vec<String>, String> {
+pub(super) fn hosts_with(to: &BrokerTarget, promql: &str) -> Result<Vec<String>, CliError> {
     let query = format!("query={}", percent_encode(&format!("group by (instance) ({promql})")));
     let answer = parse_answer(&call(to, "GET", "/api/v1/query", &query)?)?;
     Ok(items(&answer["data"]["result"])
@@ -19,7 +20,7 @@ pub(super) fn hosts_with(to: &BrokerTarget, promql: &str) -> Result<Vec<String>,
 pub(super) fn warn_of_unknown_hosts(
     to: &BrokerTarget,
     hosts: impl Iterator<Item: AsRef<str>>,
-) -> Result<(), String> {
+) -> Result<(), CliError> {
     for host in hosts.map(|host| json!(host.as_ref())) {
         if hosts_with(to, &format!("{{instance={host}}}"))?.is_empty() {
             complain(&format!(

@@ -2,6 +2,7 @@
 
 use super::apply::{parse_answer, print_warnings};
 use crate::ask::{BrokerTarget, call};
+use crate::error::CliError;
 use crate::output::table;
 use serde_json::Value;
 use strobe_rules::duration::format_ms;
@@ -16,7 +17,7 @@ pub(crate) struct RuleListArgs {
     json: bool,
 }
 
-pub(super) fn run(args: &RuleListArgs) -> Result<String, String> {
+pub(super) fn run(args: &RuleListArgs) -> Result<String, CliError> {
     let body = call(&args.to, "GET", "/api/strobe/v1/rules", "")?;
     if args.json {
         return Ok(body);

@@ -9,6 +9,7 @@ mod list;
 mod rehearse;
 mod unit_test;
 
+use crate::error::CliError;
 pub(crate) use defaults::set_always_on;
 
 use crate::output::print;
@@ -46,7 +47,7 @@ pub(crate) enum RulesCommand {
 }
 
 /// Runs `strobe rules`.
-pub(crate) fn run(command: &RulesCommand) -> Result<ExitCode, String> {
+pub(crate) fn run(command: &RulesCommand) -> Result<ExitCode, CliError> {
     match command {
         RulesCommand::Add(args) => print(&add::run(args)?),
         RulesCommand::Defaults(args) => print(&defaults::list(args)?),

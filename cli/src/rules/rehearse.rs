@@ -2,6 +2,7 @@
 
 use super::check::{RuleDialect, read_all};
 use crate::ask::{BrokerTarget, call_with_body};
+use crate::error::CliError;
 use crate::output::{print, sparkline, table};
 use crate::query::format_number;
 use serde_json::json;
@@ -41,7 +42,7 @@ pub(crate) struct RuleRehearseArgs {
     dialect: RuleDialect,
 }
 
-pub(super) fn run(args: &RuleRehearseArgs) -> Result<(), String> {
+pub(super) fn run(args: &RuleRehearseArgs) -> Result<(), CliError> {
     // Files are checked here first, so that a fault is reported with the file's name.
     let texts = read_all(&args.files, args.dialect)?.into_iter().map(|file| file.text);
     for yaml in texts.chain(args.defaults.then(|| default_rule_file(&[]))) {
@@ -57,8 +58,7 @@ pub(super) fn run(args: &RuleRehearseArgs) -> Result<(), String> {
             print(&answer);
             continue;
         }
-        let report = serde_json::from_str(&answer)
-            .map_err(|why| format!("cannot parse the rehearsal response: {why}"))?;
+        let report = serde_json::from_str(&answer).map_err(CliError::MalformedAnswer)?;
         print(&format_report(&report));
     }
     Ok(())

@@ -1,6 +1,7 @@
 //! `strobe rules test`: runs the unit tests of rules, without a broker.
 
 use super::check::{RuleDialect, expand, read_all};
+use crate::error::CliError;
 use crate::output::{complain, print};
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -25,10 +26,10 @@ pub(crate) struct RuleTestArgs {
     dialect: RuleDialect,
 }
 
-pub(super) fn run(args: &RuleTestArgs) -> Result<(), String> {
+pub(super) fn run(args: &RuleTestArgs) -> Result<(), CliError> {
     // Patterns of labels match a whole text, and promtool's a part of it.
     let chosen = strobe_store::compile_pattern(&format!("(?s).*(?:{}).*", args.run.join("|")));
-    let chosen = chosen.map_err(|why| format!("--run: {why}"))?;
+    let chosen = chosen.map_err(CliError::input("--run"))?;
     let paths = args.files.iter().map(|it| expand(it)).collect::<Result<Vec<_>, _>>()?.concat();
 
     let (mut failed_files, mut passed_checks) = (0, 0);
@@ -50,11 +51,14 @@ pub(super) fn run(args: &RuleTestArgs) -> Result<(), String> {
 
     match failed_files {
         // An empty file or a misspelt name must not look like a success.
-        0 if passed_checks == 0 => {
-            Err("no checks were run: the files contain none, or --run matches no test".to_owned())
-        }
+        0 if passed_checks == 0 => Err(CliError::Unsuccessful(
+            "no checks were run: the files contain none, or --run matches no test".to_owned(),
+        )),
         0 => Ok(()),
-        _ => Err(format!("{failed_files} of {} test files failed", paths.len())),
+        _ => Err(CliError::Unsuccessful(format!(
+            "{failed_files} of {} test files failed",
+            paths.len()
+        ))),
     }
 }
 
@@ -62,18 +66,19 @@ fn run_file(
     path: &Path,
     args: &RuleTestArgs,
     is_chosen: &dyn Fn(&str) -> bool,
-) -> Result<RuleTestOutcome, String> {
+) -> Result<RuleTestOutcome, CliError> {
     let (name, mut bytes) = (path.to_string_lossy(), Vec::new());
-    let in_file = |why: String| format!("{}: {why}", foreign::line(&name));
     let read = std::fs::File::open(path)
         .and_then(|file| file.take(READ_BYTES_MAX).read_to_end(&mut bytes));
-    read.map_err(|why| in_file(why.to_string()))?;
-    let tests = RuleTestFile::parse(&name, &bytes).map_err(|why| why.to_string())?;
+    read.map_err(CliError::input(&name))?;
+    let tests = RuleTestFile::parse(&name, &bytes).map_err(CliError::library)?;
 
     // Groups run in the order of their files, so the patterns are read one by one.
     let mut rules: Vec<RuleFile> = Vec::new();
     for pattern in tests.rule_files() {
-        for file in read_all(&[path.with_file_name(pattern)], args.dialect).map_err(in_file)? {
+        for file in read_all(&[path.with_file_name(pattern)], args.dialect)
+            .map_err(CliError::input(&name))?
+        {
             if rules.iter().all(|known| known.name != file.parsed.name) {
                 rules.push(file.parsed);
             }

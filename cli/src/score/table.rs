@@ -1,33 +1,26 @@
-//! The dialects of CSV that programs and spreadsheets save: encoding, delimiter and number format.
+//! The dialects of CSV that programs and spreadsheets save: delimiter and number format.
 
+use crate::error::CliError;
+use crate::text_stream::{self, DecodedStream};
 use std::io::{self, BufRead, BufReader, Chain, Cursor, Read};
-use strobe_wire::text_file;
 
 /// A table's bytes from its first line on, and its delimiter.
 pub(super) struct TableText<R> {
-    pub(super) rest: Chain<Cursor<Vec<u8>>, BufReader<R>>,
+    pub(super) rest: Chain<Cursor<Vec<u8>>, BufReader<DecodedStream<R>>>,
     pub(super) delimiter: u8,
 }
 
-/// Detects encoding and delimiter from the first line, without waiting for more of a pipe.
+/// Detects the delimiter from the first line, without waiting for more of a pipe.
 ///
 /// # Errors
 /// Reading fails, or the text cannot be decoded.
 pub(super) fn open<R: Read>(input: R) -> io::Result<TableText<R>> {
-    let mut input = BufReader::new(input);
+    let mut input = BufReader::new(text_stream::decode(input));
     let mut first = Vec::new();
     input.read_until(b'\n', &mut first)?;
 
-    // A zero byte or one of these byte order marks means UTF-16, which is read and converted whole.
-    if first.contains(&0) || first.starts_with(b"\xff\xfe") || first.starts_with(b"\xfe\xff") {
-        input.read_to_end(&mut first)?;
-        first = text_file::decode(first).map_err(io::Error::other)?.into_bytes();
-    }
-
-    // UTF-8's byte order mark would become part of the first field.
-    if let Some(text) = first.strip_prefix(b"\xef\xbb\xbf") {
-        first = text.to_vec();
-    }
+    // The header would otherwise only lack the wanted columns.
+    strobe_wire::text_file::decode(&first).map_err(io::Error::other)?;
 
     // Excel names the delimiter in a line `sep=;`, which is not part of the table.
     if let [b's', b'e', b'p', b'=', delimiter, b'\r' | b'\n', ..] = first[..] {
@@ -46,7 +39,7 @@ pub(super) fn open<R: Read>(input: R) -> io::Result<TableText<R>> {
 ///
 /// # Errors
 /// It is not a number, or it is ambiguous.
-pub(super) fn number(text: &str, delimiter: u8) -> Result<f64, String> {
+pub(super) fn number(text: &str, delimiter: u8) -> Result<f64, CliError> {
     let text = text.trim();
     if let Ok(number) = text.parse() {
         return Ok(number);
@@ -57,21 +50,21 @@ pub(super) fn number(text: &str, delimiter: u8) -> Result<f64, String> {
     let plain: String =
         text.chars().filter(|letter| !" \u{a0}\u{202f}'".contains(*letter)).collect();
     let marks: Vec<char> = plain.chars().filter(|letter| ".,".contains(*letter)).collect();
-    let last = *marks.last().ok_or_else(wrong)?;
+    let last = *marks.last().ok_or_else(|| CliError::usage(wrong()))?;
     let count_of_last = marks.iter().filter(|mark| **mark == last).count();
 
     // If both kinds of mark occur, the last is the decimal mark, and it may occur only once.
     if 1 < count_of_last && count_of_last < marks.len() {
-        return Err(wrong());
+        return Err(CliError::usage(wrong()));
     }
 
     // In a comma-separated file, `1,234` can be read in both ways. That is not guessed.
     let digits_behind = plain.rsplit(last).next().map_or(0, str::len);
     let is_one = marks.len() == 1;
     if is_one && last == ',' && delimiter == b',' && digits_behind == 3 {
-        return Err(format!(
+        return Err(CliError::usage(format!(
             "the comma in {text:?} could be a thousands or a decimal separator; write the number without it"
-        ));
+        )));
     }
 
     // A mark that occurs several times separates thousands.
@@ -85,7 +78,7 @@ pub(super) fn number(text: &str, delimiter: u8) -> Result<f64, String> {
             other => number.push(other),
         }
     }
-    number.parse().map_err(|_| wrong())
+    number.parse().map_err(|_| CliError::usage(wrong()))
 }
 
 #[cfg(test)]
@@ -106,9 +99,18 @@ mod tests {
             ("1'234.5", b';', 1234.5),
             ("19,5", b',', 19.5),
         ] {
-            assert_eq!(number(text, delimiter), Ok(wanted), "{text}");
+            assert_eq!(
+                number(text, delimiter).map_err(|why| why.to_string()),
+                Ok(wanted),
+                "{text}"
+            );
         }
-        assert!(number("1,234", b',').unwrap_err().contains("a thousands or a decimal separator"));
+        assert!(
+            number("1,234", b',')
+                .unwrap_err()
+                .to_string()
+                .contains("a thousands or a decimal separator")
+        );
         for text in ["many", "1.2.3,4,5", "", "12 %", "1-2"] {
             assert!(number(text, b';').is_err(), "{text}");
         }

@@ -1,5 +1,6 @@
 //! Parses timestamps as programs, people and spreadsheets write them. Without a zone they are UTC.
 
+use crate::error::CliError;
 use strobe_broker::api::moment_ms;
 
 /// How times are read that could mean two things.
@@ -20,13 +21,13 @@ pub(crate) enum DateOrder {
 ///
 /// # Errors
 /// The text is ambiguous or is not a timestamp.
-pub(super) fn seconds(text: &str, order: Option<DateOrder>) -> Result<f64, String> {
+pub(super) fn seconds(text: &str, order: Option<DateOrder>) -> Result<f64, CliError> {
     let text = text.trim();
     if let Ok(number) = text.parse::<f64>() {
         if order == Some(DateOrder::Serial) {
             return Ok((number - SERIAL_OF_1970) * 86_400.0);
         }
-        return unix(number).ok_or_else(|| not_a_timestamp(text));
+        return unix(number).ok_or_else(|| CliError::usage(not_a_timestamp(text)));
     }
 
     // Every other form is rewritten as RFC 3339, whose parser then checks the calendar.
@@ -34,9 +35,10 @@ pub(super) fn seconds(text: &str, order: Option<DateOrder>) -> Result<f64, Strin
         Some((date, time)) => (date.trim_end_matches(','), time.trim()),
         None => (text, ""),
     };
-    let date = iso_date(date, order)?.ok_or_else(|| not_a_timestamp(text))?;
-    let time = iso_time(time).ok_or_else(|| not_a_timestamp(text))?;
-    let ms = moment_ms(&format!("{date}T{time}")).ok_or_else(|| not_a_timestamp(text))?;
+    let date = iso_date(date, order)?.ok_or_else(|| CliError::usage(not_a_timestamp(text)))?;
+    let time = iso_time(time).ok_or_else(|| CliError::usage(not_a_timestamp(text)))?;
+    let ms = moment_ms(&format!("{date}T{time}"))
+        .ok_or_else(|| CliError::usage(not_a_timestamp(text)))?;
     #[expect(clippy::cast_precision_loss, reason = "ms since the epoch are far below 2^53")]
     Ok(ms as f64 / 1000.0)
 }
@@ -45,12 +47,12 @@ pub(super) fn seconds(text: &str, order: Option<DateOrder>) -> Result<f64, Strin
 ///
 /// # Errors
 /// It is ambiguous. The message names the flag that settles it.
-pub(super) fn check_first(text: &str, order: Option<DateOrder>) -> Result<(), String> {
+pub(super) fn check_first(text: &str, order: Option<DateOrder>) -> Result<(), CliError> {
     let is_serial = |number: f64| PLAUSIBLE_SERIALS.contains(&number);
     match text.trim().parse() {
-        Ok(number) if order.is_none() && is_serial(number) => Err(format!(
+        Ok(number) if order.is_none() && is_serial(number) => Err(CliError::usage(format!(
             "{text:?} could be a spreadsheet serial date or seconds; pass --dates serial or --dates seconds"
-        )),
+        ))),
         _ => Ok(()),
     }
 }
@@ -68,7 +70,7 @@ fn unix(number: f64) -> Option<f64> {
 
 /// Rewrites `2026-11-21`, `21.11.2026`, `11/21/2026` or `11/21/26` in the first form. `None` if it is not a
 /// date.
-fn iso_date(text: &str, order: Option<DateOrder>) -> Result<Option<String>, String> {
+fn iso_date(text: &str, order: Option<DateOrder>) -> Result<Option<String>, CliError> {
     let Some(separator) = text.chars().find(|letter| "-./".contains(*letter)) else {
         return Ok(None);
     };
@@ -85,10 +87,10 @@ fn iso_date(text: &str, order: Option<DateOrder>) -> Result<Option<String>, Stri
         _ if 12 < a || a == b => (c, b, a),
         _ if 12 < b => (c, a, b),
         _ => {
-            return Err(format!(
+            return Err(CliError::usage(format!(
                 "{text:?} could be day {a} of month {b} or day {b} of month {a}; pass --dates day-first \
                  or month-first"
-            ));
+            )));
         }
     };
 
@@ -147,7 +149,11 @@ mod tests {
             "01.04.2014 00:00:00",
             "1.4.14",
         ] {
-            assert_eq!(seconds(text, None), Ok(1_396_310_400.0), "{text}");
+            assert_eq!(
+                seconds(text, None).map_err(|why| why.to_string()),
+                Ok(1_396_310_400.0),
+                "{text}"
+            );
         }
         for (text, wanted) in [
             ("2014-04-01T02:00:00.500+02:00", 1_396_310_400.5),
@@ -156,27 +162,45 @@ mod tests {
             ("31/3/2014 23:30", 1_396_308_600.0),
             ("3/31/14 12:30 am", 1_396_225_800.0),
         ] {
-            assert_eq!(seconds(text, None), Ok(wanted), "{text}");
+            assert_eq!(seconds(text, None).map_err(|why| why.to_string()), Ok(wanted), "{text}");
         }
         for text in ["NaN", "yesterday", "", "2014-13-01", "30.02.2014", "1/31/2014 13:00 PM"] {
-            assert!(seconds(text, None).unwrap_err().contains("is not a timestamp"), "{text}");
+            assert!(
+                seconds(text, None).unwrap_err().to_string().contains("is not a timestamp"),
+                "{text}"
+            );
         }
     }
 
     #[test]
     fn a_days_number_is_not_guessed() {
-        assert!(check_first("41730.5", None).unwrap_err().contains("--dates serial"));
-        assert_eq!(check_first("41730.5", Some(DateOrder::Seconds)), Ok(()));
-        assert_eq!(check_first("1396310400", None), Ok(()));
-        assert_eq!(seconds("41730", Some(DateOrder::Serial)), Ok(1_396_310_400.0));
+        assert!(check_first("41730.5", None).unwrap_err().to_string().contains("--dates serial"));
+        assert_eq!(
+            check_first("41730.5", Some(DateOrder::Seconds)).map_err(|why| why.to_string()),
+            Ok(())
+        );
+        assert_eq!(check_first("1396310400", None).map_err(|why| why.to_string()), Ok(()));
+        assert_eq!(
+            seconds("41730", Some(DateOrder::Serial)).map_err(|why| why.to_string()),
+            Ok(1_396_310_400.0)
+        );
     }
 
     #[test]
     fn an_order_is_not_guessed() {
         let why = seconds("4/1/2014", None).unwrap_err();
-        assert!(why.contains("--dates day-first or month-first"), "{why}");
-        assert_eq!(seconds("4/1/2014", Some(DateOrder::MonthFirst)), Ok(1_396_310_400.0));
-        assert_eq!(seconds("1/4/2014", Some(DateOrder::DayFirst)), Ok(1_396_310_400.0));
-        assert_eq!(seconds("4/4/2014", None), seconds("2014-04-04", None));
+        assert!(why.to_string().contains("--dates day-first or month-first"), "{why}");
+        assert_eq!(
+            seconds("4/1/2014", Some(DateOrder::MonthFirst)).map_err(|why| why.to_string()),
+            Ok(1_396_310_400.0)
+        );
+        assert_eq!(
+            seconds("1/4/2014", Some(DateOrder::DayFirst)).map_err(|why| why.to_string()),
+            Ok(1_396_310_400.0)
+        );
+        assert_eq!(
+            seconds("4/4/2014", None).map_err(|why| why.to_string()),
+            seconds("2014-04-04", None).map_err(|why| why.to_string())
+        );
     }
 }

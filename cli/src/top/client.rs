@@ -5,7 +5,8 @@ use super::model::{
     AlertRow, DataRequest, DataSnapshot, FleetRow, HostDetails, HostListing, LogRow, NamedValue,
     ScreenData,
 };
-use crate::ask::{PollError, PollingClient, percent_encode};
+use crate::ask::{PollingClient, percent_encode};
+use crate::error::CliError;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde::Deserialize;
@@ -78,7 +79,7 @@ impl<'a> TopClient<'a> {
         Self { broker, slow, request: None, poll_count: 0, tail: None, warning: None }
     }
 
-    pub(super) fn poll(&mut self, request: &DataRequest) -> Result<DataSnapshot, String> {
+    pub(super) fn poll(&mut self, request: &DataRequest) -> Result<DataSnapshot, CliError> {
         // After a failure `self.request` stays empty, so everything is fetched again: the broker may have restarted.
         if self.request.take().as_ref() != Some(request) {
             self.poll_count = 0;
@@ -108,7 +109,7 @@ impl<'a> TopClient<'a> {
         })
     }
 
-    fn slow_data(&mut self, request: &DataRequest) -> Result<SlowData, String> {
+    fn slow_data(&mut self, request: &DataRequest) -> Result<SlowData, CliError> {
         let mut hosts: Vec<HostListing> = self.get("/api/strobe/v1/hosts", String::new())?;
         hosts.retain(|host| !host.instance.is_empty() && host.state != "retired");
 
@@ -135,7 +136,7 @@ impl<'a> TopClient<'a> {
         Ok(slow)
     }
 
-    fn fleet(&mut self) -> Result<Vec<FleetRow>, String> {
+    fn fleet(&mut self) -> Result<Vec<FleetRow>, CliError> {
         let history = self.history(&figures::fleet_request(&self.slow.hosts))?;
 
         // The list begins with the fullest, and the last value of a key stays.
@@ -149,10 +150,11 @@ impl<'a> TopClient<'a> {
         Ok(rows.collect())
     }
 
-    fn host(&mut self, instance: &str) -> Result<HostDetails, String> {
+    fn host(&mut self, instance: &str) -> Result<HostDetails, CliError> {
         let host = self.slow.hosts.iter().find(|host| host.instance == instance).cloned();
-        let host =
-            host.ok_or_else(|| format!("unknown host {instance}; `strobe hosts` lists them"))?;
+        let host = host.ok_or_else(|| {
+            CliError::usage(format!("unknown host {instance}; `strobe hosts` lists them"))
+        })?;
         let trends = match host.id.is_empty() {
             true => Vec::new(),
             false => self.history(&figures::host_request(&host))?.trends(&host),
@@ -166,7 +168,7 @@ impl<'a> TopClient<'a> {
         })
     }
 
-    fn alerts(&mut self) -> Result<ScreenData, String> {
+    fn alerts(&mut self) -> Result<ScreenData, CliError> {
         let page: AlertGroups = self.get("/api/strobe/v1/alerts", ALERT_LIMITS.to_owned())?;
         self.note(page.warnings);
 
@@ -177,7 +179,7 @@ impl<'a> TopClient<'a> {
         Ok(ScreenData::Alerts { rows: rows.collect(), total: page.total })
     }
 
-    fn logs(&mut self, query: &str) -> Result<Vec<LogRow>, String> {
+    fn logs(&mut self, query: &str) -> Result<Vec<LogRow>, CliError> {
         let query = format!("query={}", percent_encode(query));
         let (page, mut rows): (TailPage, _) = match self.tail.take() {
             None => (self.get(TAIL_PATH, format!("{query}&limit={LOG_ROWS_MAX}"))?, Vec::new()),
@@ -205,14 +207,14 @@ impl<'a> TopClient<'a> {
         counts.map_or(0, |counts| counts.firing)
     }
 
-    fn history(&mut self, request: &Value) -> Result<HistoryTerms, String> {
+    fn history(&mut self, request: &Value) -> Result<HistoryTerms, CliError> {
         let answer: DataEnvelope<_> =
             self.post("/api/strobe/v1/history", "application/json", request.to_string())?;
         self.note(answer.warnings);
         Ok(answer.data)
     }
 
-    fn query(&mut self, promql: &str) -> Result<InstantVector, String> {
+    fn query(&mut self, promql: &str) -> Result<InstantVector, CliError> {
         let answer: DataEnvelope<_> =
             self.get("/api/v1/query", format!("query={}", percent_encode(promql)))?;
         self.note(answer.warnings);
@@ -223,7 +225,7 @@ impl<'a> TopClient<'a> {
         self.warning = self.warning.take().or_else(|| warnings.into_iter().next());
     }
 
-    fn get<T: DeserializeOwned>(&self, path: &str, query: String) -> Result<T, String> {
+    fn get<T: DeserializeOwned>(&self, path: &str, query: String) -> Result<T, CliError> {
         self.send(ApiRequest {
             method: "GET".to_owned(),
             path: path.to_owned(),
@@ -237,7 +239,7 @@ impl<'a> TopClient<'a> {
         path: &str,
         content_type: &'static str,
         body: String,
-    ) -> Result<T, String> {
+    ) -> Result<T, CliError> {
         self.send(ApiRequest {
             method: "POST".to_owned(),
             path: path.to_owned(),
@@ -247,10 +249,10 @@ impl<'a> TopClient<'a> {
         })
     }
 
-    fn send<T: DeserializeOwned>(&self, request: ApiRequest) -> Result<T, String> {
+    fn send<T: DeserializeOwned>(&self, request: ApiRequest) -> Result<T, CliError> {
         let body = self.broker.send(request);
-        let body = body.map_err(|(PollError::Temporary(why) | PollError::Final(why))| why)?;
-        serde_json::from_str(&body).map_err(|why| format!("the response is malformed: {why}"))
+        let body = body?;
+        serde_json::from_str(&body).map_err(CliError::MalformedAnswer)
     }
 }
 

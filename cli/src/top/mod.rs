@@ -21,6 +21,7 @@ mod terminal;
 mod tests;
 
 use crate::ask::BrokerTarget;
+use crate::error::CliError;
 use std::time::Duration;
 use strobe_wire::settings::duration_ms;
 
@@ -38,9 +39,9 @@ pub(crate) struct TopArgs {
     interval: Duration,
 }
 
-fn parse_interval(text: &str) -> Result<Duration, String> {
-    match duration_ms(text)? {
+fn parse_interval(text: &str) -> Result<Duration, CliError> {
+    match duration_ms(text).map_err(CliError::library)? {
         ms @ 200..=3_600_000 => Ok(Duration::from_millis(ms)),
-        _ => Err("expected a duration from 200ms to 1h".to_owned()),
+        _ => Err(CliError::usage("expected a duration from 200ms to 1h")),
     }
 }

@@ -5,6 +5,7 @@ use super::model::{DataRequest, DataSnapshot};
 use super::state::TopState;
 use super::{TopArgs, screens, terminal};
 use crate::ask::{self, BrokerTarget, PollingClient};
+use crate::error::CliError;
 use nix::sys::signal::{SigSet, Signal};
 use ratatui::crossterm::event::{self, Event, KeyEvent};
 use std::io::{self, IsTerminal};
@@ -21,9 +22,9 @@ enum TopEvent {
 /// Ends the program when its thread ends, however that happens.
 struct EventSender(SyncSender<TopEvent>);
 
-pub(crate) fn run(args: TopArgs) -> Result<(), String> {
+pub(crate) fn run(args: TopArgs) -> Result<(), CliError> {
     if !io::stdin().is_terminal() || !io::stdout().is_terminal() {
-        return Err("`strobe top` needs a terminal; over ssh, use `ssh -t`".to_owned());
+        return Err(CliError::usage("`strobe top` needs a terminal; over ssh, use `ssh -t`"));
     }
 
     // A wrong address or key is reported as by any other command. Later failures are shown on the screen.
@@ -33,7 +34,7 @@ pub(crate) fn run(args: TopArgs) -> Result<(), String> {
     // Threads inherit the mask, so only the one that waits for these signals gets them.
     let signals =
         SigSet::from_iter([Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP, Signal::SIGQUIT]);
-    signals.thread_block().map_err(|why| format!("cannot handle signals: {why}"))?;
+    signals.thread_block().map_err(CliError::action("handle signals"))?;
 
     // A full queue makes its senders wait. Requests are as rare as key presses, and the poller takes all at once.
     let (event_sender, events) = sync_channel(EVENTS_MAX);
@@ -63,7 +64,7 @@ pub(crate) fn run(args: TopArgs) -> Result<(), String> {
         }
         Ok(())
     });
-    outcome.map_err(|why| format!("cannot draw on the terminal: {why}"))
+    outcome.map_err(CliError::action("draw on the terminal"))
 }
 
 /// The thread is never joined: it may be waiting for a key or for the broker when the program ends.
@@ -94,7 +95,7 @@ fn poll(
     let mut reported = None;
     loop {
         let started_at = Instant::now();
-        let outcome = client.poll(&request);
+        let outcome = client.poll(&request).map_err(|why| why.to_string());
         let took = started_at.elapsed();
         if reported.as_ref() != Some(&outcome) {
             events.send(TopEvent::Polled(request.clone(), outcome.clone()));

@@ -189,7 +189,7 @@ impl TopState {
             }
             Err(why) => {
                 self.input = Some(filter);
-                self.input_error = why.lines().next().map(str::to_owned);
+                self.input_error = why.to_string().lines().next().map(str::to_owned);
             }
         }
     }

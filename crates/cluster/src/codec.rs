@@ -8,9 +8,6 @@ use bytes::Bytes;
 use prost::Message as _;
 use raft::eraftpb;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_codec::*;
-
 /// An entry of the log.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct EntryRecord {

@@ -30,7 +30,6 @@ pub struct NodeConfig {
     /// The seed from which election timeouts are drawn.
     pub seed: u64,
     /// A bug to inject; does nothing without the feature `plant`.
-    #[doc(hidden)]
     pub plant: Option<PlantedBug>,
 }
 

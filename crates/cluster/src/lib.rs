@@ -30,14 +30,11 @@ mod proposals;
 mod records;
 mod refusal;
 mod session;
-#[doc(hidden)]
 pub mod simulated_disk;
 mod state;
 mod storage_room;
 mod store;
 mod transfer;
-
-mod deprecated;
 
 pub use command::{CommandId, UnknownKind};
 pub use config::{NodeConfig, RaftTiming};
@@ -46,9 +43,5 @@ pub use node::{ClusterNode, NodeError, NodeEvent, NodeOutput, NodeRole, NodeStat
 pub use proposals::ProposalOutcome;
 pub use refusal::CommandRefusal;
 pub use state::{AgreedState, ImageError};
-#[doc(hidden)]
 pub use storage_room::StorageRoom;
 pub use store::{NodeIdentity, RaftStore, StoreError};
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_root::*;

@@ -440,7 +440,6 @@ impl ClusterNode {
     }
 
     /// Returns whether a member's vote counts in every quorum. A joint configuration has two.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_full_vote(&self, id: u64) -> bool {
         let conf = &self.raft.store().meta.conf;

@@ -19,7 +19,6 @@ pub(crate) struct AgreedKind {
 }
 
 /// Something that every broker must support before it is first written to the replicated state.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct ClusterFeature {
     pub(crate) name: &'static str,

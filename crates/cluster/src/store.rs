@@ -167,7 +167,6 @@ impl RaftStore {
     ///
     /// # Errors
     /// As [`Self::open`].
-    #[doc(hidden)]
     pub fn open_skipping(database: Database, lives: u32) -> Result<Self, StoreError> {
         let mut store = load(database)?;
         store.check()?;

@@ -34,11 +34,8 @@ pub fn format_ms(duration_ms: i64) -> String {
     if text.is_empty() { "0s".to_owned() } else { text }
 }
 
-#[doc(hidden)]
 pub const MINUTE_MS: i64 = 60_000;
-#[doc(hidden)]
 pub const HOUR_MS: i64 = 60 * MINUTE_MS;
-#[doc(hidden)]
 pub const DAY_MS: i64 = 24 * HOUR_MS;
 const DURATION_MS_MAX: i64 = i64::MAX / 1_000_000;
 const UNITS: [(&str, i64); 7] = [

@@ -6,6 +6,5 @@ pub mod duration;
 pub mod labels;
 pub mod yaml;
 
-#[doc(hidden)]
 pub mod http_settings;
 pub mod keys;

@@ -11,12 +11,8 @@ mod tree_builder;
 #[cfg(test)]
 mod tests;
 
-#[doc(hidden)]
 pub use go_value::structure_of;
-#[doc(hidden)]
 pub use node::{YamlEntry, YamlNode};
 pub use problem::FileProblem;
-#[doc(hidden)]
 pub use problem::{printable, suggestion};
-#[doc(hidden)]
 pub use tree_builder::parse;

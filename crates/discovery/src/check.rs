@@ -10,9 +10,6 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_check::*;
-
 /// One way of testing whether a machine is healthy.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum HealthCheck {

@@ -11,9 +11,6 @@ use simple_dns::{
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_dns::*;
-
 /// Why there is no answer.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum DnsError {

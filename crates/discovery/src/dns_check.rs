@@ -1,18 +1,23 @@
 //! The messages of the `dns` check, which asks a machine for the address of a name.
 
+use crate::check_error::CheckError;
 use crate::dns::{encode, question};
 use simple_dns::{Packet, PacketFlag, RCODE, TYPE};
 
 /// Encodes a query for the IPv4 address of `name`.
-pub(crate) fn ask_address(id: u16, name: &str) -> Result<Vec<u8>, String> {
+pub(crate) fn ask_address(id: u16, name: &str) -> Result<Vec<u8>, CheckError> {
     let mut packet = Packet::new_query(id);
     packet.set_flags(PacketFlag::RECURSION_DESIRED);
-    packet.questions.push(question(name, TYPE::A).map_err(|why| why.to_string())?);
-    encode(&packet, name).map_err(|why| why.to_string())
+    packet.questions.push(question(name, TYPE::A)?);
+    encode(&packet, name).map_err(CheckError::from)
 }
 
 /// Returns the result of the check, or `None` if `message` is no response to the query `id`.
-pub(crate) fn judge_response(message: &[u8], id: u16, name: &str) -> Option<Result<(), String>> {
+pub(crate) fn judge_response(
+    message: &[u8],
+    id: u16,
+    name: &str,
+) -> Option<Result<(), CheckError>> {
     let packet = Packet::parse(message).ok()?;
     if packet.id() != id || !packet.has_flags(PacketFlag::RESPONSE) {
         return None;
@@ -22,9 +27,9 @@ pub(crate) fn judge_response(message: &[u8], id: u16, name: &str) -> Option<Resu
     let has_records = !packet.answers.is_empty() || packet.has_flags(PacketFlag::TRUNCATION);
     Some(match packet.rcode() {
         RCODE::NoError if has_records => Ok(()),
-        RCODE::NoError => Err(format!("the server has no IPv4 address for {name}")),
-        RCODE::NameError => Err(format!("the server reports that {name} does not exist")),
-        code => Err(format!("the server returned {code:?} for {name}")),
+        RCODE::NoError => Err(CheckError::NoAddress(name.to_owned())),
+        RCODE::NameError => Err(CheckError::NoSuchName(name.to_owned())),
+        code => Err(CheckError::DnsFailure { code, name: name.to_owned() }),
     })
 }
 
@@ -40,7 +45,7 @@ mod tests {
 
     /// Runs the check against a server that first sends a stray datagram, then `code` and `records` addresses.
     #[expect(clippy::disallowed_methods, reason = "a real socket needs the real clock")]
-    fn check(code: RCODE, records: usize) -> Result<(), String> {
+    fn check(code: RCODE, records: usize) -> Result<(), CheckError> {
         let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
         let server = socket.local_addr().unwrap();
         let serving = std::thread::spawn(move || {
@@ -75,10 +80,10 @@ mod tests {
 
     #[test]
     fn only_an_answer_with_records_passes() {
-        assert_eq!(check(RCODE::NoError, 12), Ok(()));
-        assert!(check(RCODE::NoError, 0).unwrap_err().contains("no IPv4 address"));
-        assert!(check(RCODE::NameError, 0).unwrap_err().contains("does not exist"));
-        assert!(check(RCODE::ServerFailure, 0).unwrap_err().contains("ServerFailure"));
+        assert_eq!(check(RCODE::NoError, 12).map_err(|why| why.to_string()), Ok(()));
+        assert!(check(RCODE::NoError, 0).unwrap_err().to_string().contains("no IPv4 address"));
+        assert!(check(RCODE::NameError, 0).unwrap_err().to_string().contains("does not exist"));
+        assert!(check(RCODE::ServerFailure, 0).unwrap_err().to_string().contains("ServerFailure"));
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! The minimal HTTP client of health checks: it reads only the status of a response.
 
+use crate::check_error::CheckError;
 use std::io::{self, Read, Write};
 use std::net::TcpStream;
 use std::time::Instant;
@@ -13,22 +14,16 @@ pub(crate) fn request_status(
     request: &str,
     until: Instant,
     clock: fn() -> Instant,
-) -> Result<u16, String> {
+) -> Result<u16, CheckError> {
     let time_left = || {
         let time_left = until.saturating_duration_since(clock());
-        if time_left.is_zero() {
-            Err("timed out waiting for a response".to_owned())
-        } else {
-            Ok(time_left)
-        }
+        if time_left.is_zero() { Err(CheckError::TimedOut) } else { Ok(time_left) }
     };
 
     // On Unix, a socket timeout is reported as `WouldBlock`, whose own message would mislead.
     let io = |why: io::Error| match why.kind() {
-        io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut => {
-            "timed out waiting for a response".to_owned()
-        }
-        _ => why.to_string(),
+        io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut => CheckError::TimedOut,
+        _ => why.into(),
     };
 
     // Writing may run a TLS handshake, which reads, so both timeouts are needed already.
@@ -47,11 +42,10 @@ pub(crate) fn request_status(
         }
     }
 
-    let text = String::from_utf8_lossy(&line);
-    let mut words = text.lines().next().unwrap_or_default().split(' ');
-    let is_http = words.next().is_some_and(|word| word.starts_with("HTTP/1."));
-    let status = words.next().filter(|_| is_http).and_then(|word| word.parse().ok());
-    status.ok_or_else(|| "the response is not HTTP".to_owned())
+    // The status line is parsed first, and nothing after it matters.
+    let mut response = httparse::Response::new(&mut []);
+    _ = response.parse(&line);
+    response.code.ok_or(CheckError::NotHttp)
 }
 
 const STATUS_BYTES_MAX: usize = 1024;

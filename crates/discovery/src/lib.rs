@@ -13,24 +13,19 @@
 //! scan and check has to be configured.
 
 pub mod check;
+pub mod check_error;
 pub mod dns;
 mod dns_check;
 mod http;
 pub mod mdns;
 pub mod probe;
 pub mod range;
-#[doc(hidden)]
 pub mod records;
 pub mod resolver;
 pub mod scan;
 pub mod webhook;
 
-mod deprecated;
-
 use std::net::IpAddr;
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_root::*;
 
 /// A machine that was found.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -9,9 +9,6 @@ use std::os::fd::AsRawFd;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_mdns::*;
-
 /// The interface and port used for multicast DNS.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct MdnsInterface {

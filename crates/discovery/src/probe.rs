@@ -1,6 +1,7 @@
 //! Runs one health check against one machine, blocking the calling thread for a bounded time.
 
 use crate::check::HealthCheck;
+use crate::check_error::CheckError;
 use crate::dns::is_truncated;
 use crate::dns_check::{ask_address, judge_response};
 use crate::http::request_status;
@@ -14,9 +15,6 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_probe::*;
 
 /// The machine to check, and the limits of the check.
 #[derive(Clone, Copy, Debug)]
@@ -38,7 +36,7 @@ impl ProbeTarget<'_> {
     ///
     /// # Errors
     /// Why it failed, worded as the second half of a sentence.
-    pub fn try_check(&self, check: &HealthCheck) -> Result<(), String> {
+    pub fn try_check(&self, check: &HealthCheck) -> Result<(), CheckError> {
         let until = (self.clock)() + self.patience;
         match check {
             HealthCheck::Tcp { port } => self.connect(*port).map(drop),
@@ -50,8 +48,7 @@ impl ProbeTarget<'_> {
     }
 
     /// Runs `check` as [`Self::try_check`] does, and returns the status of an HTTP check that saw only a redirect.
-    #[doc(hidden)]
-    pub fn try_noting_redirect(&self, check: &HealthCheck) -> Result<Option<u16>, String> {
+    pub fn try_noting_redirect(&self, check: &HealthCheck) -> Result<Option<u16>, CheckError> {
         let HealthCheck::Http { port, path } = check else {
             return self.try_check(check).map(|()| None);
         };
@@ -59,22 +56,23 @@ impl ProbeTarget<'_> {
         Ok(matches!(status, 301..=303 | 307 | 308).then_some(status))
     }
 
-    fn connect(&self, port: u16) -> Result<TcpStream, String> {
+    fn connect(&self, port: u16) -> Result<TcpStream, CheckError> {
         let to = SocketAddr::new(self.address, port);
-        TcpStream::connect_timeout(&to, self.patience).map_err(|why| format!("{to}: {why}"))
+        TcpStream::connect_timeout(&to, self.patience)
+            .map_err(|source| CheckError::Connect { to, source })
     }
 
-    fn time_left(&self, until: Instant) -> Result<Duration, String> {
+    fn time_left(&self, until: Instant) -> Result<Duration, CheckError> {
         let left = until.saturating_duration_since((self.clock)());
         if left.is_zero() {
-            return Err(format!("no response within {} ms", self.patience.as_millis()));
+            return Err(CheckError::NoResponse(self.patience));
         }
         Ok(left)
     }
 
-    fn check_http(&self, port: u16, path: &str, until: Instant) -> Result<u16, String> {
+    fn check_http(&self, port: u16, path: &str, until: Instant) -> Result<u16, CheckError> {
         let mut stream = self.connect(port)?;
-        let socket = stream.try_clone().map_err(|why| why.to_string())?;
+        let socket = stream.try_clone()?;
 
         let request = format!(
             "GET {path} HTTP/1.1\r\nHost: {}\r\nUser-Agent: strobe\r\nAccept: */*\r\nConnection: \
@@ -83,7 +81,7 @@ impl ProbeTarget<'_> {
         );
         match request_status(&mut stream, &socket, &request, until, self.clock)? {
             status @ 200..=399 => Ok(status),
-            status => Err(format!("GET {path} returned status {status}")),
+            status => Err(CheckError::Status { path: path.to_owned(), status }),
         }
     }
 
@@ -101,10 +99,10 @@ impl ProbeTarget<'_> {
 
     /// Sends a long-header packet of a reserved version. RFC 9000, 6.1 asks the server to reply with
     /// Version Negotiation, for which it keeps no state.
-    fn check_quic(&self, port: u16, until: Instant) -> Result<(), String> {
+    fn check_quic(&self, port: u16, until: Instant) -> Result<(), CheckError> {
         // The reply echoes both connection ids, so random ones tell it from stray datagrams.
         let mut ids = [0; 16];
-        getrandom::fill(&mut ids).map_err(|why| why.to_string())?;
+        getrandom::fill(&mut ids).map_err(CheckError::Random)?;
         let (destination_id, source_id) = ids.split_at(8);
 
         // The first byte has the long-header bit and the fixed bit. Each id is preceded by its length.
@@ -122,10 +120,10 @@ impl ProbeTarget<'_> {
         })
     }
 
-    fn check_dns(&self, port: u16, name: &str, until: Instant) -> Result<(), String> {
+    fn check_dns(&self, port: u16, name: &str, until: Instant) -> Result<(), CheckError> {
         // The response echoes the id, so a random one tells it from stray datagrams.
         let mut id = [0; 2];
-        getrandom::fill(&mut id).map_err(|why| why.to_string())?;
+        getrandom::fill(&mut id).map_err(CheckError::Random)?;
         let id = u16::from_le_bytes(id);
         let question = ask_address(id, name)?;
         let ask_over_tcp = || {
@@ -134,8 +132,8 @@ impl ProbeTarget<'_> {
                 &question,
                 self.time_left(until)?,
             )
-            .map_err(|why| format!("the response is truncated, and TCP has failed: {why}"))?;
-            judge_response(&answer, id, name).ok_or("the response over TCP is malformed")?
+            .map_err(|why| CheckError::TcpFallback(Box::new(why.into())))?;
+            judge_response(&answer, id, name).ok_or(CheckError::MalformedOverTcp)?
         };
         self.exchange(port, &question, until, |answer| {
             judge_response(answer, id, name).or_else(|| is_truncated(answer, id).then(ask_over_tcp))
@@ -148,26 +146,26 @@ impl ProbeTarget<'_> {
         port: u16,
         packet: &[u8],
         until: Instant,
-        judge: impl Fn(&[u8]) -> Option<Result<(), String>>,
-    ) -> Result<(), String> {
+        judge: impl Fn(&[u8]) -> Option<Result<(), CheckError>>,
+    ) -> Result<(), CheckError> {
         let any: SocketAddr = match self.address {
             IpAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
             IpAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),
         };
 
         // A connected socket also receives ICMP errors, so a closed port fails without waiting.
-        let socket = UdpSocket::bind(any).map_err(|why| why.to_string())?;
+        let socket = UdpSocket::bind(any)?;
         let send = || -> io::Result<()> {
             socket.connect((self.address, port))?;
             socket.send(packet).map(drop)
         };
-        send().map_err(|why| why.to_string())?;
+        send()?;
 
         // Wait in slices of the timeout, to leave time for sending again.
         let mut answer = [0; 4096];
         loop {
             let left = self.time_left(until)?.min(self.patience / TRIES);
-            socket.set_read_timeout(Some(left)).map_err(|why| why.to_string())?;
+            socket.set_read_timeout(Some(left))?;
             match socket.recv(&mut answer) {
                 Ok(length) => {
                     let answer = answer.get(..length).unwrap_or_default();
@@ -179,17 +177,17 @@ impl ProbeTarget<'_> {
                 Err(why) if why.kind() == io::ErrorKind::WouldBlock => {
                     drop(socket.send(packet));
                 }
-                Err(why) => return Err(why.to_string()),
+                Err(why) => return Err(why.into()),
             }
         }
     }
 
     /// Runs a script with the machine's name and address as its arguments.
-    fn check_script(&self, name: &str) -> Result<(), String> {
-        let dir = self.scripts.ok_or("this broker has no script directory")?;
+    fn check_script(&self, name: &str) -> Result<(), CheckError> {
+        let dir = self.scripts.ok_or(CheckError::NoScriptDirectory)?;
         let address = self.address.to_string();
         run(&dir.join(name), &[self.name, &address], self.patience, self.clock)
-            .map_err(|why| format!("{name} {why}"))
+            .map_err(|why| CheckError::Script { name: name.to_owned(), cause: Box::new(why) })
     }
 }
 
@@ -203,7 +201,7 @@ pub fn run(
     args: &[&str],
     timeout: Duration,
     clock: fn() -> Instant,
-) -> Result<(), String> {
+) -> Result<(), CheckError> {
     let until = clock() + timeout;
 
     // In a process group of its own, the program can be killed together with its children.
@@ -217,8 +215,7 @@ pub fn run(
         .stderr(Stdio::null())
         .process_group(0);
 
-    let mut child =
-        strobe_wire::program::spawn(&mut command).map_err(|why| format!("cannot be run: {why}"))?;
+    let mut child = strobe_wire::program::spawn(&mut command).map_err(CheckError::Spawn)?;
 
     // `waitid` has no timeout, so the child is polled.
     let ended = loop {
@@ -229,7 +226,7 @@ pub fn run(
         }
         let left = until.saturating_duration_since(clock());
         if left.is_zero() {
-            break Err("timed out and was killed".to_owned());
+            break Err(CheckError::ScriptTimedOut);
         }
         pause(left.min(POLL_INTERVAL));
     };
@@ -239,8 +236,8 @@ pub fn run(
     kill_and_reap(&mut child);
     match ended? {
         ChildExit::Code(0) => Ok(()),
-        ChildExit::Code(code) => Err(format!("exited with code {code}")),
-        ChildExit::Signal => Err("was killed".to_owned()),
+        ChildExit::Code(code) => Err(CheckError::ExitCode(code)),
+        ChildExit::Signal => Err(CheckError::Killed),
     }
 }
 
@@ -251,14 +248,14 @@ enum ChildExit {
 }
 
 /// Returns how a child has ended, or `None` while it runs. Does not reap it.
-fn peek_exit(child: &Child) -> Result<Option<ChildExit>, String> {
-    let pid = i32::try_from(child.id()).map_err(|why| why.to_string())?;
+fn peek_exit(child: &Child) -> Result<Option<ChildExit>, CheckError> {
+    let pid = i32::try_from(child.id()).map_err(io::Error::other)?;
     let flags = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
     match waitid(Id::Pid(Pid::from_raw(pid)), flags) {
         Ok(WaitStatus::Exited(_, code)) => Ok(Some(ChildExit::Code(code))),
         Ok(WaitStatus::Signaled(..)) => Ok(Some(ChildExit::Signal)),
         Ok(_) => Ok(None),
-        Err(why) => Err(why.to_string()),
+        Err(errno) => Err(io::Error::from(errno).into()),
     }
 }
 
@@ -296,7 +293,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::webhook;
+
     use std::io::{Read, Write};
     use std::net::TcpListener;
     use std::os::unix::fs::PermissionsExt;
@@ -311,7 +308,7 @@ mod tests {
         ProbeTarget { name: "a", address, patience: timeout, scripts, clock }
     }
 
-    fn said(text: &str) -> Result<(), String> {
+    fn said(text: &str) -> Result<(), CheckError> {
         probe(None).try_check(&text.parse().unwrap())
     }
 
@@ -334,20 +331,27 @@ mod tests {
     fn tcp_is_open_or_not() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();
-        assert_eq!(said(&format!("tcp:{port}")), Ok(()));
+        assert_eq!(said(&format!("tcp:{port}")).map_err(|why| why.to_string()), Ok(()));
         drop(listener);
-        assert!(said(&format!("tcp:{port}")).unwrap_err().contains("refused"));
+        assert!(said(&format!("tcp:{port}")).unwrap_err().to_string().contains("refused"));
     }
 
     #[test]
     fn http_is_good_up_to_399() {
         let ask = |bytes| said(&format!("http:{}/x", answering(bytes)));
-        assert_eq!(ask(b"HTTP/1.1 204 No Content\r\n\r\n"), Ok(()));
-        assert_eq!(ask(b"HTTP/1.0 302 Found\r\n\r\n"), Ok(()));
+        assert_eq!(ask(b"HTTP/1.1 204 No Content\r\n\r\n").map_err(|why| why.to_string()), Ok(()));
+        assert_eq!(ask(b"HTTP/1.0 302 Found\r\n\r\n").map_err(|why| why.to_string()), Ok(()));
         let why = "GET /x returned status 503".to_owned();
-        assert_eq!(ask(b"HTTP/1.1 503 Busy\r\n\r\n"), Err(why));
-        assert!(ask(b"SSH-2.0-OpenSSH_9.2\r\n").unwrap_err().contains("the response is not HTTP"));
-        assert!(ask(b"HTTP/1.1").unwrap_err().contains("timed out waiting for a response"));
+        assert_eq!(ask(b"HTTP/1.1 503 Busy\r\n\r\n").map_err(|why| why.to_string()), Err(why));
+        assert!(
+            ask(b"SSH-2.0-OpenSSH_9.2\r\n")
+                .unwrap_err()
+                .to_string()
+                .contains("the response is not HTTP")
+        );
+        assert!(
+            ask(b"HTTP/1.1").unwrap_err().to_string().contains("timed out waiting for a response")
+        );
     }
 
     /// A server with several sites answers by name.
@@ -364,16 +368,6 @@ mod tests {
     }
 
     #[test]
-    fn a_post_is_taken_or_not() {
-        let to = |bytes| {
-            let url = format!("http://127.0.0.1:{}/hook?a=b", answering(bytes));
-            webhook::post(&url, "application/json", "{}", Duration::from_millis(400), clock)
-        };
-        assert_eq!(to(b"HTTP/1.1 202 Accepted\r\n\r\n"), Ok(()));
-        assert_eq!(to(b"HTTP/1.1 301 Moved\r\n\r\n"), Err("the answer is 301".to_owned()));
-    }
-
-    #[test]
     fn a_script_is_judged_by_how_it_ends() {
         let dir = std::env::temp_dir().join(format!("strobe-probe-{}", std::process::id()));
         std::fs::create_dir_all(&dir).unwrap();
@@ -387,10 +381,13 @@ mod tests {
         put("slow.sh", &format!("sleep 30 & echo $! > {}/pid; wait", dir.display()));
         let probe = probe(Some(&dir));
         let run = |name: &str| probe.try_check(&HealthCheck::Script { name: name.to_owned() });
-        assert_eq!(run("good.sh"), Ok(()));
-        assert_eq!(run("bad.sh"), Err("bad.sh exited with code 7".to_owned()));
-        assert!(run("none.sh").unwrap_err().contains("cannot be run"));
-        assert!(run("slow.sh").unwrap_err().contains("timed out and was killed"));
+        assert_eq!(run("good.sh").map_err(|why| why.to_string()), Ok(()));
+        assert_eq!(
+            run("bad.sh").map_err(|why| why.to_string()),
+            Err("bad.sh exited with code 7".to_owned())
+        );
+        assert!(run("none.sh").unwrap_err().to_string().contains("cannot be run"));
+        assert!(run("slow.sh").unwrap_err().to_string().contains("timed out and was killed"));
         // What it had started is gone too, or about to be.
         let pid = std::fs::read_to_string(dir.join("pid")).unwrap();
         let stat = format!("/proc/{}/stat", pid.trim());
@@ -407,7 +404,12 @@ mod tests {
     fn silence_is_no_quic_and_neither_is_anything_else() {
         let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
         let port = socket.local_addr().unwrap().port();
-        assert!(said(&format!("quic:{port}")).unwrap_err().contains("no response within 400 ms"));
+        assert!(
+            said(&format!("quic:{port}"))
+                .unwrap_err()
+                .to_string()
+                .contains("no response within 400 ms")
+        );
         let (here, there) = ([1; 8], [2; 8]);
         let good = [&[0x80, 0, 0, 0, 0, 8], here.as_slice(), &[8], &there, &[0, 0, 0, 1]].concat();
         assert!(is_negotiation(&good, &here, &there));

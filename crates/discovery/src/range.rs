@@ -4,9 +4,6 @@ use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_range::*;
-
 /// A block of addresses in CIDR notation (RFC 4632).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct AddressRange {

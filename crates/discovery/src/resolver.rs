@@ -7,9 +7,6 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream, UdpSocket};
 use std::path::Path;
 use std::time::Duration;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_resolver::*;
-
 /// Name servers, in the order in which they are asked.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SrvResolver {

@@ -13,9 +13,6 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_scan::*;
-
 /// What is scanned, and how fast.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ScanPlan {

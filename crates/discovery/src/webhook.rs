@@ -2,10 +2,6 @@
 
 use std::fmt;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_webhook::*;
-pub use crate::deprecated::webhook::post;
-
 /// The parsed URL of a webhook.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct WebhookUrl<'a> {

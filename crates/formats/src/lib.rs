@@ -4,27 +4,19 @@
 pub mod escaped_name;
 pub mod go_regex;
 #[cfg(feature = "log-push")]
-#[doc(hidden)]
 pub mod line_metrics;
 #[cfg(feature = "log-push")]
-#[doc(hidden)]
 pub mod log_push;
-#[doc(hidden)]
 pub mod native_histogram;
 #[cfg(feature = "log-push")]
-#[doc(hidden)]
 pub mod otlp_metrics;
 #[cfg(feature = "log-push")]
-#[doc(hidden)]
 pub mod prometheus_proto;
 pub mod prometheus_text;
 mod protobuf;
 #[cfg(feature = "log-push")]
-#[doc(hidden)]
 pub mod regex_budget;
 pub mod remote_write;
-#[doc(hidden)]
 pub mod syslog;
 #[cfg(feature = "log-push")]
-#[doc(hidden)]
 pub mod tsdb;

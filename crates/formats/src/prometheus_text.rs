@@ -16,11 +16,8 @@ mod bound;
 mod line;
 mod series;
 
-#[doc(hidden)]
 pub use bound::{BoundLabel, bound_text, normalized_bound};
-#[doc(hidden)]
 pub use line::file_lines;
 pub use line::{TextLine, TextMetadata, TextSample, exposition_lines};
-#[doc(hidden)]
 pub use series::parse_written_series;
 pub use series::{SeriesName, parse_series, rename_reserved_labels};

@@ -11,19 +11,15 @@
 //! Metadata and exemplars, which are not in the specification, are skipped.
 
 #[cfg(feature = "log-push")]
-#[doc(hidden)]
 pub mod builder;
 #[cfg(feature = "log-push")]
-#[doc(hidden)]
 pub mod histograms;
 mod raw;
 #[cfg(feature = "log-push")]
-#[doc(hidden)]
 pub mod second_version;
 mod tally;
 
 pub use crate::protobuf::MalformedProtobuf;
-#[doc(hidden)]
 pub use raw::{RawSeries, compress, put_labels, visit_raw_series};
 pub use tally::{RefusalReason, TimeBounds, WriteTally};
 

@@ -19,7 +19,6 @@ pub use rfc5424::StructuredParameter;
 
 /// The parts of a message. One that is absent is empty.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub struct SyslogMessage<'a> {
     /// The facility times 8, plus the severity.
     pub priority: Option<u8>,
@@ -40,7 +39,6 @@ pub struct SyslogMessage<'a> {
 
 /// Where a message comes from.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum SyslogOrigin {
     /// A Unix socket, on which the C library sends no host name.
     Local,

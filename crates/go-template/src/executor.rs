@@ -2,6 +2,7 @@
 //!
 //! Notifications still use that one, because only it escapes values for their place in HTML.
 
+use crate::RenderError;
 use gotmpl::Value;
 use gotmpl::parse::{BranchNode, Expr, ListNode, Node, Number, PipeNode, SmolStr, TemplateNode};
 use std::sync::Arc;
@@ -12,12 +13,12 @@ pub trait TemplateHost<'a> {
     const RANGES_OVER_ANY_EMPTY: bool = false;
 
     /// Pays for one step that handles `bytes`.
-    fn spend(&mut self, bytes: usize) -> Result<(), String>;
+    fn spend(&mut self, bytes: usize) -> Result<(), RenderError>;
 
     /// Returns the template's data. It may take the first of `fields`, and return only that.
-    fn data(&mut self, fields: &mut &[SmolStr]) -> Result<Value, String>;
+    fn data(&mut self, fields: &mut &[SmolStr]) -> Result<Value, RenderError>;
 
-    fn call(&mut self, name: &str, arguments: &[Value]) -> Result<Value, String>;
+    fn call(&mut self, name: &str, arguments: &[Value]) -> Result<Value, RenderError>;
 
     /// Returns a field, or the result of a method.
     fn member(
@@ -25,14 +26,14 @@ pub trait TemplateHost<'a> {
         receiver: &Value,
         name: &str,
         arguments: &[Value],
-    ) -> Result<Value, String>;
+    ) -> Result<Value, RenderError>;
 
-    fn write_text(&mut self, text: &str) -> Result<(), String>;
+    fn write_text(&mut self, text: &str) -> Result<(), RenderError>;
 
-    fn write_value(&mut self, value: &Value) -> Result<(), String>;
+    fn write_value(&mut self, value: &Value) -> Result<(), RenderError>;
 
     /// May print an action of one operand without making a value of it. Returns whether it has.
-    fn write_operand(&mut self, operand: &Expr, is_dot_data: bool) -> Result<bool, String>;
+    fn write_operand(&mut self, operand: &Expr, is_dot_data: bool) -> Result<bool, RenderError>;
 
     fn definition(&self, _name: &str) -> Option<&'a ListNode> {
         None
@@ -72,18 +73,26 @@ pub fn execute<'a>(
     body: &'a ListNode,
     variables: Vec<TemplateVariable<'a>>,
     host: &mut impl TemplateHost<'a>,
-) -> Result<(), String> {
+) -> Result<(), RenderError> {
     TemplateExecutor { host, variables, depth: 0 }.walk(body, None).map(drop)
 }
 
 impl<'a, H: TemplateHost<'a>> TemplateExecutor<'a, '_, H> {
-    fn walk(&mut self, list: &'a ListNode, dot: Option<&Value>) -> Result<LoopControl, String> {
+    fn walk(
+        &mut self,
+        list: &'a ListNode,
+        dot: Option<&Value>,
+    ) -> Result<LoopControl, RenderError> {
         // An empty body costs a step too, or a loop around it would be free.
         self.host.spend(0)?;
         self.depth += 1;
         // A template can call itself, which would overflow the stack.
         if DEPTH_MAX < self.depth {
-            return Err(format!("templates nest deeper than {DEPTH_MAX} levels"));
+            return Err(RenderError::Limit {
+                before: "templates nest deeper than",
+                max: DEPTH_MAX,
+                after: "levels",
+            });
         }
 
         let mut control = LoopControl::Finished;
@@ -97,7 +106,11 @@ impl<'a, H: TemplateHost<'a>> TemplateExecutor<'a, '_, H> {
         Ok(control)
     }
 
-    fn walk_node(&mut self, node: &'a Node, dot: Option<&Value>) -> Result<LoopControl, String> {
+    fn walk_node(
+        &mut self,
+        node: &'a Node,
+        dot: Option<&Value>,
+    ) -> Result<LoopControl, RenderError> {
         let outer_count = self.variables.len();
         let control = match node {
             Node::Text(text) => self.host.write_text(&text.text).map(|()| LoopControl::Finished),
@@ -124,7 +137,7 @@ impl<'a, H: TemplateHost<'a>> TemplateExecutor<'a, '_, H> {
         control
     }
 
-    fn print(&mut self, pipe: &'a PipeNode, dot: Option<&Value>) -> Result<(), String> {
+    fn print(&mut self, pipe: &'a PipeNode, dot: Option<&Value>) -> Result<(), RenderError> {
         if let ([command], []) = (&*pipe.commands, &*pipe.decl)
             && let [operand] = &*command.args
             && self.host.write_operand(operand, dot.is_none())?
@@ -139,7 +152,7 @@ impl<'a, H: TemplateHost<'a>> TemplateExecutor<'a, '_, H> {
         &mut self,
         branch: &'a BranchNode,
         dot: Option<&Value>,
-    ) -> Result<LoopControl, String> {
+    ) -> Result<LoopControl, RenderError> {
         branch.else_body.as_ref().map_or(Ok(LoopControl::Finished), |body| self.walk(body, dot))
     }
 
@@ -147,7 +160,7 @@ impl<'a, H: TemplateHost<'a>> TemplateExecutor<'a, '_, H> {
         &mut self,
         branch: &'a BranchNode,
         dot: Option<&Value>,
-    ) -> Result<LoopControl, String> {
+    ) -> Result<LoopControl, RenderError> {
         let collection = self.evaluate(&branch.pipe, dot)?;
         let is_iterable = matches!(collection, Value::List(_) | Value::Map(_) | Value::Int(_));
         if !collection.is_truthy() && (is_iterable || H::RANGES_OVER_ANY_EMPTY) {
@@ -161,7 +174,7 @@ impl<'a, H: TemplateHost<'a>> TemplateExecutor<'a, '_, H> {
                 Box::new(items.iter().map(|(key, it)| [it.clone(), Value::String(Arc::clone(key))]))
             }
             Value::Int(count) => Box::new((0..*count).map(|index| [index; 2].map(Value::Int))),
-            other => return Err(format!("range cannot iterate over a {}", other.type_name())),
+            other => return Err(RenderError::NotIterable(other.type_name())),
         };
 
         let outer_count = self.variables.len();
@@ -182,7 +195,7 @@ impl<'a, H: TemplateHost<'a>> TemplateExecutor<'a, '_, H> {
         &mut self,
         pipe: &'a PipeNode,
         dot: Option<&Value>,
-    ) -> Result<Value, String> {
+    ) -> Result<Value, RenderError> {
         let value = self.evaluate(pipe, dot)?;
         for name in &pipe.decl {
             self.bind(pipe, name, value.clone())?;
@@ -190,7 +203,7 @@ impl<'a, H: TemplateHost<'a>> TemplateExecutor<'a, '_, H> {
         Ok(value)
     }
 
-    fn bind(&mut self, pipe: &PipeNode, name: &'a str, value: Value) -> Result<(), String> {
+    fn bind(&mut self, pipe: &PipeNode, name: &'a str, value: Value) -> Result<(), RenderError> {
         match pipe.is_assign {
             true => *self.variable(name)? = value,
             false => self.variables.push(TemplateVariable { name, value }),
@@ -198,15 +211,15 @@ impl<'a, H: TemplateHost<'a>> TemplateExecutor<'a, '_, H> {
         Ok(())
     }
 
-    fn variable(&mut self, name: &str) -> Result<&mut Value, String> {
+    fn variable(&mut self, name: &str) -> Result<&mut Value, RenderError> {
         self.host.spend(self.variables.len())?;
         let found = self.variables.iter_mut().rev().find(|variable| variable.name == name);
         found
             .map(|variable| &mut variable.value)
-            .ok_or_else(|| format!("undefined variable {name}"))
+            .ok_or_else(|| RenderError::UndefinedVariable(name.to_owned()))
     }
 
-    fn evaluate(&mut self, pipe: &'a PipeNode, dot: Option<&Value>) -> Result<Value, String> {
+    fn evaluate(&mut self, pipe: &'a PipeNode, dot: Option<&Value>) -> Result<Value, RenderError> {
         let mut piped = None;
         for command in &pipe.commands {
             let (head, rest) = command.args.split_first().ok_or("a command is empty")?;
@@ -236,7 +249,7 @@ impl<'a, H: TemplateHost<'a>> TemplateExecutor<'a, '_, H> {
         operand: &'a Expr,
         arguments: &[Value],
         dot: Option<&Value>,
-    ) -> Result<Value, String> {
+    ) -> Result<Value, RenderError> {
         self.host.spend(0)?;
         let (start, mut fields): (Option<Value>, &[SmolStr]) = match operand {
             Expr::Identifier(_, name) => return self.host.call(name, arguments),
@@ -265,7 +278,7 @@ impl<'a, H: TemplateHost<'a>> TemplateExecutor<'a, '_, H> {
         let Some((last, path)) = fields.split_last() else {
             return match arguments {
                 [] => Ok(value),
-                _ => Err("only a function can be given arguments".to_owned()),
+                _ => Err(RenderError::Invalid("only a function can be given arguments")),
             };
         };
         // In `.A.B x`, the argument belongs to `B` alone.
@@ -279,9 +292,9 @@ impl<'a, H: TemplateHost<'a>> TemplateExecutor<'a, '_, H> {
         &mut self,
         call: &'a TemplateNode,
         dot: Option<&Value>,
-    ) -> Result<(), String> {
+    ) -> Result<(), RenderError> {
         let body = self.host.definition(&call.name);
-        let body = body.ok_or_else(|| format!("the template {:?} is not defined", call.name))?;
+        let body = body.ok_or_else(|| RenderError::UndefinedTemplate(call.name.to_string()))?;
         let argument =
             call.pipe.as_ref().map_or(Ok(Value::Nil), |pipe| self.evaluate_and_bind(pipe, dot))?;
 

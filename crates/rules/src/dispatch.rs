@@ -47,12 +47,10 @@ pub use alert_table::AlertAck;
 pub use channel_queue::SENDS_PER_CHANNEL_MAX;
 pub use dispatcher::{AlertDispatcher, DispatchCounters};
 pub use error::DispatchError;
-#[doc(hidden)]
 pub use logs::HistoryRecord;
 pub use logs::{DeliveryEntry, HistoryEntry};
 pub use persistence::DispatchStep;
 pub use record::{RECORD_BYTES_MAX, RecordChange, SILENCE_TABLE, StoredRecord};
 pub use silence::{AlertSilence, SilenceState};
-#[doc(hidden)]
 pub use silence_schedule::SilenceSchedule;
 pub use views::{AlertView, ChannelStatus, GroupView};

@@ -9,7 +9,6 @@
 
 // What passes from one stage to the next.
 pub mod alert;
-#[doc(hidden)]
 pub mod alert_timer;
 pub use strobe_config::labels;
 pub mod notification;
@@ -21,7 +20,6 @@ pub use strobe_config::{duration, yaml};
 mod go_template;
 
 // From a rule file to alerts.
-#[doc(hidden)]
 pub mod log_rules;
 pub mod rule_file;
 mod rule_kinds;

@@ -70,7 +70,6 @@ impl LabelMatcher {
     }
 
     /// Returns about how much memory its regular expression takes in use, if it has one.
-    #[doc(hidden)]
     #[must_use]
     pub fn pattern_bytes(&self) -> usize {
         self.pattern.as_ref().map_or(0, |pattern| pattern.estimated_bytes)
@@ -147,7 +146,6 @@ impl MatcherSet {
     }
 
     /// Returns a sentence for the user if the regular expressions take more than one request may bring.
-    #[doc(hidden)]
     #[must_use]
     pub fn pattern_excess(&self) -> Option<String> {
         let bytes = distinct_pattern_bytes(self.0.iter());

@@ -34,7 +34,6 @@ pub struct Notification {
 
 /// What the dispatcher knows of a notification besides its content.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-#[doc(hidden)]
 pub struct NotificationContext {
     pub(crate) reason: NotificationReason,
     /// The `labels` of the route, as templates.

@@ -20,9 +20,6 @@ use std::time::Duration;
 use strobe_broker::remote_write;
 use strobe_store::{OpenedStore, RemoteSeries, ScanBuffers, ScanLimits, StoreConfig, TimeRange};
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_suite_bytes::*;
-
 /// What to record, or what was recorded.
 #[derive(Clone, Debug)]
 pub struct BytesOptions {

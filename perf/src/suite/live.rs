@@ -28,9 +28,6 @@ use strobe_wire::ids::HostId;
 use tungstenite::client::IntoClientRequest;
 use tungstenite::{Message, WebSocket};
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_suite_live::*;
-
 /// The size and the duration of the measurement.
 #[derive(Clone, Debug)]
 pub struct LiveOptions {

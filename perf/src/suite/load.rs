@@ -18,9 +18,6 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_suite_load::*;
-
 /// The fleet, the duration and the peers of a run.
 #[derive(Clone, Debug)]
 pub struct LoadOptions {

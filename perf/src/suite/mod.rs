@@ -4,25 +4,18 @@ pub mod access;
 pub mod alerts;
 pub mod busy;
 pub mod bytes;
-#[doc(hidden)]
 pub mod churn_queries;
 pub mod cluster;
-#[doc(hidden)]
 pub mod dashboards;
-#[doc(hidden)]
 pub mod dense;
 pub mod encryption;
 pub mod live;
 pub mod load;
-#[doc(hidden)]
 pub mod logs;
-#[doc(hidden)]
 pub mod patterns;
 pub mod peers;
 pub mod queries;
-#[doc(hidden)]
 pub mod remote_write;
-#[doc(hidden)]
 pub mod scrape;
 pub mod summary;
 pub mod week;
@@ -34,9 +27,6 @@ use serde_json::{Value, json};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_suite::*;
 
 /// Where programs are found and results go.
 #[derive(Clone, Debug)]

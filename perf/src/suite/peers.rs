@@ -16,9 +16,6 @@ use std::time::{Duration, Instant};
 pub(super) use strobe_wire::logs::varint::put as varint;
 use strobe_wire::schema;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_suite_peers::*;
-
 /// What a peer cost.
 #[derive(Clone, Copy, Debug)]
 pub struct PeerCost {

@@ -37,7 +37,7 @@ fuzz_target!(|data: &[u8]| {
         let reader = ExpositionReader::new(job, "", body);
         drop(reader.metadata());
         let [cached, fresh] = [&mut kept, &mut SeriesCache::new(TargetId::of)].map(|cache| {
-            let content = cache.read(job, &target, reader.clone(), &|_| None, &mut ScrapeCounts::default());
+            let content = cache.read(job, &target, reader.clone(),  &mut ScrapeCounts::default());
             content.map(|content| format!("{:?}", content.samples))
         });
         assert_eq!(cached, fresh);

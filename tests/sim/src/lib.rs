@@ -53,13 +53,8 @@ mod shrink;
 mod trace;
 mod world;
 
-mod deprecated;
-
-#[expect(deprecated, reason = "released at this path")]
-pub use deprecated::functions::cut;
 pub use failpoint::PlantedBug;
 pub use keys::FleetKeys;
-#[doc(hidden)]
 pub use logs::PlantedLogBug;
 pub use plan::{FaultKind, PlannedFault, RedisMode, RunPlan};
 pub use run_stats::{RunStats, TROUBLES};
@@ -68,9 +63,6 @@ pub use trace::TraceSink;
 pub use world::OutageRecovery;
 
 use world::World;
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_root::*;
 
 /// Everyone's keys, the same for every run.
 #[must_use]
@@ -102,7 +94,6 @@ pub fn run_outage(plan: &RunPlan, keys: &FleetKeys, outage_ms: u64) -> OutageRec
 ///
 /// # Panics
 /// An invariant is violated.
-#[doc(hidden)]
 #[must_use]
 pub fn run_outage_with_small_rings(
     plan: &RunPlan,
@@ -117,7 +108,6 @@ pub fn run_outage_with_small_rings(
 ///
 /// # Panics
 /// An invariant is violated.
-#[doc(hidden)]
 #[must_use]
 pub fn run_broken_links(plan: &RunPlan, keys: &FleetKeys, cut_ms: u64) -> usize {
     let plan = RunPlan {
@@ -147,7 +137,6 @@ pub fn kills(plan: &RunPlan, keys: &FleetKeys, count: u64, trace: TraceSink) -> 
 /// # Panics
 /// An invariant is violated, which means that the bug was found.
 #[cfg(feature = "plant")]
-#[doc(hidden)]
 #[must_use]
 pub fn run_planted_in_logs(plan: RunPlan, keys: &FleetKeys, plant: PlantedLogBug) -> RunStats {
     World::new(plan, keys, None, TraceSink::default()).with_logs(Some(plant)).run()

@@ -37,8 +37,7 @@ impl Hosts {
     }
 }
 
-/// Which hosts say how they stand with the fleet's configuration: only the newer version does, and only to
-/// a broker of the newer version.
+/// Which hosts say how they stand with the fleet's configuration.
 fn configured(cluster: &Cluster, at: usize) -> Vec<String> {
     let hosts = cluster.get(at, "/api/strobe/v1/hosts", "");
     let hosts = hosts.as_array().cloned().unwrap_or_default();
@@ -62,10 +61,10 @@ fn assert_all_answer(cluster: &Cluster, when: &str) {
     }
 }
 
-/// No old program runs here, so this shows only that this build can speak the old protocols, and leave them.
+/// The same steps without a change of version, which `make test-all` can run.
 #[test]
-fn a_cluster_that_speaks_the_old_protocols_is_upgraded_under_load() {
-    upgrade_under_load(&Version::OldProtocols);
+fn a_cluster_is_restarted_under_load() {
+    upgrade_under_load(&Version::Current);
 }
 
 /// `scripts/release-check upgrade` builds the last release, and runs this.
@@ -78,24 +77,14 @@ fn the_last_release_is_upgraded_under_load() {
 
 #[expect(clippy::print_stdout, reason = "a release's check reports its figures")]
 fn upgrade_under_load(old: &Version) {
-    // The old protocols have neither alerting nor a fleet configuration. A real release has both.
-    let has_old_protocols = matches!(old, Version::OldProtocols);
-
     let mut cluster = Cluster::start_as(old, "upgrade", 3);
     let agents = Agents::start(&cluster, HOSTS);
     let mut hosts = Hosts::start(old, &cluster, REAL);
     agents.wait_until_all_are_heard();
     assert_all_answer(&cluster, "of the version before");
-    if has_old_protocols {
-        assert_eq!(configured(&cluster, 0), Vec::<String>::new());
-    }
 
     let mut gaps = Vec::new();
     for at in 0..3 {
-        // An older broker would stop at the first command about alerting, so none may have been agreed.
-        if has_old_protocols {
-            assert_eq!(cluster.metric(0, "strobe_broker_alerting_epoch"), Some(0));
-        }
         let watch = agents.watch(std::time::Duration::from_secs(8));
         cluster.keep_logs();
         cluster.upgrade(at);
@@ -112,12 +101,7 @@ fn upgrade_under_load(old: &Version) {
         (0..3).any(|at| cluster.metric(at, "strobe_broker_alerting_active") == Some(1))
     });
 
-    // Brokers and the agents in this process are of this version now, the others not yet.
-    let mut newer: Vec<String> = (0..HOSTS).map(|number| format!("host{number}")).collect();
-    if !has_old_protocols {
-        newer.extend((0..REAL).map(|number| format!("real{number}")));
-    }
-    wait("agents of this version say what they run", || configured(&cluster, 0) == newer);
+    wait("old agents say what they run", || configured(&cluster, 0).len() == HOSTS + REAL);
     for number in 0..REAL {
         hosts.upgrade(number, cluster.address((number + 1) % 3));
         pause(1_000);

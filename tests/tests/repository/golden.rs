@@ -372,9 +372,13 @@ fn messages() -> Vec<ControlMessage> {
         ControlMessage::Renew { csr: vec![6; 4] },
         ControlMessage::Resume { acknowledged_seq: 76, silent: text("10.0.0.1:7801") },
         ControlMessage::Brokers(vec![text("10.0.0.1:7801"), text("10.0.0.2:7801")]),
-        ControlMessage::Join { secret: vec![7; 3], address: text("10.0.0.3:7801"), disk: 8 },
+        ControlMessage::ReleasedJoin {
+            secret: vec![7; 3],
+            address: text("10.0.0.3:7801"),
+            disk: 8,
+        },
         ControlMessage::Joined { cluster: 9, broker: 3, key: vec![8; 2], ca: vec![9] },
-        ControlMessage::Burst,
+        ControlMessage::Retired,
         ControlMessage::Spooled { first_seq: 10, last_seq: 20 },
         ControlMessage::Replay,
         ControlMessage::Configure {

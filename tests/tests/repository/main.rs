@@ -5,7 +5,5 @@ mod features;
 mod golden;
 mod passes;
 mod ratchets;
-mod released_errors;
-mod released_names;
 mod test_script;
 mod tidy;

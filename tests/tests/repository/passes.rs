@@ -21,8 +21,12 @@ impl Checkout {
             std::fs::copy(root().join("scripts").join(name), scripts.join(name)).unwrap();
         }
 
-        // Stand-ins for two steps of the release check. The second fails until ../fixed exists.
-        let steps = [("compat", "echo ran compat"), ("test", "echo ran examples; [ -e ../fixed ]")];
+        // Stand-ins for two steps of the release check. The first fails until ../fixed exists.
+        let steps = [
+            ("setup", "echo ran arm; [ -e ../fixed ]"),
+            ("test-cross", ""),
+            ("test", "echo ran examples"),
+        ];
         for (name, body) in steps {
             std::fs::write(scripts.join(name), format!("#!/bin/sh\n{body}\n")).unwrap();
             std::fs::set_permissions(scripts.join(name), PermissionsExt::from_mode(0o755)).unwrap();
@@ -113,20 +117,20 @@ fn make_records_only_a_check_without_arguments() {
 #[test]
 fn the_release_check_resumes_after_the_steps_that_have_passed() {
     let checkout = Checkout::new();
-    for step in "docs arm sizes tests upgrade builds drills hardware kubernetes".split(' ') {
+    for step in "docs sizes tests upgrade builds drills hardware kubernetes".split(' ') {
         assert!(checkout.succeeds(&format!("scripts/passes run {step} true")));
     }
     let steps_run = |arguments: &str| {
         checkout.printed(&format!("scripts/release-check {arguments} | sed -n 's/^ran //p'"))
     };
 
-    assert_eq!(steps_run(""), "examples\ncompat\n");
+    assert_eq!(steps_run(""), "arm\nexamples\n");
     assert!(!checkout.succeeds("scripts/release-check"));
-    assert_eq!(steps_run(""), "examples\n");
+    assert_eq!(steps_run(""), "arm\n");
 
     assert!(checkout.succeeds("touch ../fixed; scripts/release-check"));
     assert_eq!(steps_run(""), "");
-    assert_eq!(steps_run("compat"), "compat\n");
+    assert_eq!(steps_run("examples"), "examples\n");
 }
 
 fn root() -> PathBuf {

@@ -35,7 +35,7 @@ pub(crate) enum GrantVerdict {
     /// Is signed in, but may not read.
     Forbidden,
     Stranger,
-    /// The broker is gone or too old.
+    /// The broker is gone.
     Unknown,
 }
 

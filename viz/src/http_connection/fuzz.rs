@@ -25,7 +25,7 @@ pub fn proxy_headers(lines: &[u8], limits: &FrontLimits) {
     for ip in [Ipv4Addr::LOCALHOST, Ipv4Addr::new(127, 0, 0, 2)] {
         let peer =
             ConnectionPeer { address: (ip, 1).into(), is_https: false, access: access.clone() };
-        let parsed = head::parse(&bytes, limits, &HostPolicy::default(), &peer, true);
+        let parsed = head::parse(&bytes, limits, &HostPolicy::default(), &peer);
         let Ok(ParsedHead { origin, client, .. }) = parsed else { continue };
 
         // Limits go by this address, and redirects to this host.

@@ -20,7 +20,6 @@ pub(super) struct ParsedHead {
     pub(super) client: IpAddr,
     /// A trusted proxy reports that the client uses HTTPS.
     pub(super) is_forwarded_https: bool,
-    pub(super) is_put: bool,
     /// The size of a body that is read only to be dropped.
     pub(super) unwanted_bytes: usize,
     pub(super) tail: Option<TailHandshake>,
@@ -49,7 +48,6 @@ pub(super) fn parse(
     limits: &FrontLimits,
     policy: &HostPolicy,
     peer: &ConnectionPeer,
-    accepts_put: bool,
 ) -> Result<ParsedHead, HttpRefusal> {
     let mut header_slots = [httparse::EMPTY_HEADER; HEADERS_MAX];
     let header_slots =
@@ -66,9 +64,7 @@ pub(super) fn parse(
     }
     let headers = RequestHeaders(head.headers);
 
-    // `HttpMethod` is released and exhaustive, so a PUT travels as a POST, and `is_put` beside it.
-    let is_put = accepts_put && head.method == Some("PUT");
-    let method = if is_put { HttpMethod::Post } else { parse_method(head.method)? };
+    let method = parse_method(head.method)?;
 
     // `OPTIONS *` asks about the server as a whole (RFC 9110, 9.3.7).
     let target = match head.path.unwrap_or_default() {
@@ -115,7 +111,7 @@ pub(super) fn parse(
         }
         RequestHead::Request { request, body_bytes, is_chunked, expects_continue }
     };
-    Ok(ParsedHead { head, origin, client, is_forwarded_https, is_put, unwanted_bytes, tail })
+    Ok(ParsedHead { head, origin, client, is_forwarded_https, unwanted_bytes, tail })
 }
 
 fn check_target(target: &str, limits: &FrontLimits) -> Result<(), HttpRefusal> {
@@ -173,6 +169,7 @@ fn parse_method(name: Option<&str>) -> Result<HttpMethod, HttpRefusal> {
         Some("GET") => Ok(HttpMethod::Get),
         Some("HEAD") => Ok(HttpMethod::Head),
         Some("POST") => Ok(HttpMethod::Post),
+        Some("PUT") => Ok(HttpMethod::Put),
         Some("OPTIONS") => Ok(HttpMethod::Options),
         Some("DELETE") => Ok(HttpMethod::Delete),
         _ => refusal(405, "this method is not supported"),

@@ -78,9 +78,6 @@ pub struct HttpConnection {
     client: IpAddr,
     /// Whether a trusted proxy reported HTTPS in the last head.
     is_forwarded_https: bool,
-    /// Only Strobe's own server asks [`Self::is_put`]. Any other caller would take a PUT for a POST.
-    accepts_put: bool,
-    is_put: bool,
     /// What is still to come of a body that is dropped.
     unwanted_bytes: usize,
     /// The page's number for the last head, if that was for the live stream.
@@ -117,7 +114,7 @@ impl HttpConnection {
     /// Creates the state of a connection accepted at `now_ms`.
     #[must_use]
     pub fn new(now_ms: u64, limits: &FrontLimits) -> Self {
-        Self { accepts_put: false, ..Self::with_peer(now_ms, limits, ConnectionPeer::default()) }
+        Self::with_peer(now_ms, limits, ConnectionPeer::default())
     }
 
     pub(crate) fn with_peer(now_ms: u64, limits: &FrontLimits, peer: ConnectionPeer) -> Self {
@@ -131,8 +128,6 @@ impl HttpConnection {
             client: peer.address.ip().to_canonical(),
             peer,
             is_forwarded_https: false,
-            accepts_put: true,
-            is_put: false,
             unwanted_bytes: 0,
             attempt: None,
             tail: None,
@@ -176,11 +171,6 @@ impl HttpConnection {
     pub(crate) fn leave_http(&mut self) -> Vec<u8> {
         self.state = HttpState::Closed;
         std::mem::take(&mut self.buffer)
-    }
-
-    /// Whether the last request, which is reported as a POST, is a PUT.
-    pub(crate) fn is_put(&self) -> bool {
-        self.is_put
     }
 
     /// Whether the last head came through a proxy that its client reaches by HTTPS.
@@ -391,7 +381,7 @@ impl HttpConnection {
 
         // A gRPC client shows no HTTP/1.1 response to anybody, so the broker has to tell the operator.
         let bytes = if bytes == HTTP2_PREFACE { HTTP2_REPORT } else { &bytes };
-        let parsed = match head::parse(bytes, limits, policy, &self.peer, self.accepts_put) {
+        let parsed = match head::parse(bytes, limits, policy, &self.peer) {
             Ok(parsed) => parsed,
             Err(refusal) => return Some(self.refuse(refusal.status, &refusal.why)),
         };
@@ -399,7 +389,6 @@ impl HttpConnection {
         // Every head replaces them: a proxy sends the requests of many people on one connection.
         (self.origin, self.client) = (parsed.origin, parsed.client);
         self.is_forwarded_https = parsed.is_forwarded_https;
-        self.is_put = parsed.is_put;
         self.tail = parsed.tail;
         self.unwanted_bytes = parsed.unwanted_bytes;
         let deadline_ms = now_ms.saturating_add(limits.body_timeout_ms);

@@ -58,6 +58,8 @@ pub enum HttpMethod {
     Head,
     /// `POST`.
     Post,
+    /// `PUT`.
+    Put,
     /// `OPTIONS`: which methods there are.
     Options,
     /// `DELETE`.
@@ -97,6 +99,7 @@ impl HttpMethod {
             Self::Get => "GET",
             Self::Head => "HEAD",
             Self::Post => "POST",
+            Self::Put => "PUT",
             Self::Options => "OPTIONS",
             Self::Delete => "DELETE",
         }

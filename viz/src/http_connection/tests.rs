@@ -156,7 +156,7 @@ fn requests_and_their_fate() {
         ("GET http://localhost/ HTTP/1.1\r\nHost: localhost\r\n\r\n", "400"),
         ("GET / HTTP/1.1\nHost: localhost\n\n\r\n\r\n", "400"),
         ("GET / HTTP/2.0\r\nHost: localhost\r\n\r\n", "505"),
-        ("PUT / HTTP/1.1\r\nHost: localhost\r\n\r\n", "405"),
+        ("PATCH / HTTP/1.1\r\nHost: localhost\r\n\r\n", "405"),
         ("\x16\x03\x01", "400"),
         ("POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 3\r\n\r\nabc", "POST / 3"),
         ("POST / HTTP/1.0\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n", "411"),
@@ -354,7 +354,7 @@ fn guarded(from: &str, method: &str, headers: &str) -> Result<RequestOrigin, u16
     let peer =
         ConnectionPeer { address: from.parse().unwrap(), is_https: true, access: access.into() };
     let text = format!("{method} / HTTP/1.1\r\nHost: strobe.example:7800\r\n{headers}\r\n\r\n");
-    let parsed = head::parse(text.as_bytes(), &limits(), &policy(), &peer, true);
+    let parsed = head::parse(text.as_bytes(), &limits(), &policy(), &peer);
     parsed.map(|parsed| parsed.origin).map_err(|refusal| refusal.status)
 }
 

@@ -47,9 +47,6 @@ use host::{KnownSchema, LiveHost, RowOutcome};
 use schemas::{SCHEMA_IDLE_MS, SchemaTable};
 use watcher::{LiveWatcher, RowSource, WatchCommand, WatchTarget};
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_live::*;
-
 /// Identifies a browser's WebSocket.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct WatcherId(pub usize);

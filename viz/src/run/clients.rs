@@ -183,12 +183,7 @@ impl EventLoop {
                 // until this one is answered, which keeps pipelined responses in order.
                 client.response_due_ms = Some(now + RESPONSE_TIMEOUT_MS);
                 let (method, keep_alive) = (request.method, request.keep_alive);
-                let target = ResponseTarget::Client {
-                    slot,
-                    method,
-                    is_put: client.http.is_put(),
-                    keep_alive,
-                };
+                let target = ResponseTarget::Client { slot, method, keep_alive };
                 let pool = match self.access.asks_sign_in {
                     true => WorkerPool::of(&request, client.is_stranger),
                     false => WorkerPool::of_member(&request),

@@ -87,19 +87,11 @@ pub enum VizError {
 }
 
 impl VizServer {
-    /// Like [`Self::start_with`], for a listener that asks nobody to sign in, whatever the settings say.
-    ///
-    /// # Errors
-    /// As [`Self::start_with`].
-    pub fn start(config: VizConfig, backend: BrokerBackend) -> Result<Self, VizError> {
-        Self::start_with(config, AccessConfig::default(), backend)
-    }
-
     /// Binds the address, and starts the workers, the event loop and the threads that serve it.
     ///
     /// # Errors
     /// The configuration is unsafe, or the address, the TLS files or a system resource cannot be had.
-    pub fn start_with(
+    pub fn start(
         mut config: VizConfig,
         access: AccessConfig,
         backend: BrokerBackend,
@@ -227,14 +219,12 @@ impl VizServer {
     }
 
     /// Returns whether it listens on loopback, and needs no sign-in.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_open_on_loopback(&self, access: &AccessConfig) -> bool {
         !access.asks_sign_in && self.addr.ip().is_loopback()
     }
 
     /// Returns whether its certificate is from the fleet's CA, which clients do not trust by themselves.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_fleet_certificate(&self) -> bool {
         self.router.tls.current().is_some_and(|tls| tls.authority_fingerprint().is_some())

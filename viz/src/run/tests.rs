@@ -30,7 +30,7 @@ impl TestViz {
 
         let trusted_proxies = "127.0.0.1".parse().unwrap();
         let access = AccessConfig { asks_sign_in, trusted_proxies, ..AccessConfig::default() };
-        let server = VizServer::start_with(config, access, BrokerBackend::Remote(remote)).unwrap();
+        let server = VizServer::start(config, access, BrokerBackend::Remote(remote)).unwrap();
         Self { held: Vec::new(), end, server, _dir: dir }
     }
 

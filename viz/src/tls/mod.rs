@@ -47,7 +47,6 @@ enum CertificateSource {
 ///
 /// # Errors
 /// Why it would not start.
-#[doc(hidden)]
 pub fn check_tls_files(config: &VizConfig, access: &AccessConfig) -> Result<(), String> {
     let client_roots = match &access.client_authority {
         Some(ClientAuthority::File(path)) => Some(read(path)?),
@@ -186,8 +185,8 @@ fn read(path: &Path) -> Result<PemText, String> {
     let bytes = std::fs::read(path).map_err(|why| format!("{place}: {why}"))?;
 
     // Tools write names in any encoding between the sections of a PEM file, which does those no harm.
-    let text = text_file::decode(bytes.clone())
-        .unwrap_or_else(|_| String::from_utf8_lossy(&bytes).into_owned());
+    let text =
+        text_file::decode(&bytes).unwrap_or_else(|_| String::from_utf8_lossy(&bytes).into_owned());
     Ok(PemText { place, text })
 }
 

@@ -40,7 +40,7 @@ pub(crate) struct RequestQueue {
 #[derive(Clone, Copy)]
 pub(crate) enum ResponseTarget {
     /// To the HTTP client in `slot`.
-    Client { slot: usize, method: HttpMethod, is_put: bool, keep_alive: bool },
+    Client { slot: usize, method: HttpMethod, keep_alive: bool },
     /// To the live view, as the answer to history request `number` of the watcher in `slot`.
     Watcher { slot: usize, number: u64 },
     /// To the log tail in `slot`.
@@ -58,8 +58,6 @@ pub(crate) struct FinishedRequest {
 /// The part of a request that does not go through tiny_http. Dropping it unanswered fails the request.
 pub(super) struct RequestTicket {
     pub(super) origin: RequestOrigin,
-    /// The POST that goes through tiny_http stands for a PUT.
-    pub(super) is_put: bool,
     pub(super) caller: CallerHandle,
     pub(super) response: SyncSender<HttpResponse>,
 }
@@ -198,8 +196,7 @@ impl RequestQueue {
 
             // With room for the one response, a worker never blocks on the event loop.
             let (sender, response) = sync_channel(1);
-            let is_put = matches!(target, ResponseTarget::Client { is_put: true, .. });
-            let ticket = RequestTicket { origin, is_put, caller: caller.clone(), response: sender };
+            let ticket = RequestTicket { origin, caller: caller.clone(), response: sender };
 
             // The ticket is in the table before any byte is sent, so the worker always finds it.
             self.last_number = self.last_number.wrapping_add(1);

@@ -114,10 +114,7 @@ fn answer(mut request: Request, tickets: &TicketTable, router: &Router) -> io::R
 
     // Without a ticket the connection broke, and the queue has failed the request already.
     let Some(ticket) = ticket else { return Ok(()) };
-    let mut api_request = api_request?;
-    if ticket.is_put {
-        "PUT".clone_into(&mut api_request.method);
-    }
+    let api_request = api_request?;
 
     let context = RequestContext {
         origin: ticket.origin,

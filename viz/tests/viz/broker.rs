@@ -27,7 +27,7 @@ fn broker(folder: &TestDir, more: &[&str]) -> Broker {
 
 fn viz(folder: &TestDir, backend: BrokerBackend) -> VizServer {
     let config = VizConfig::plain("127.0.0.1:0".parse().unwrap(), folder.join("viz"));
-    VizServer::start(config, backend).unwrap()
+    VizServer::start(config, strobe_viz::AccessConfig::default(), backend).unwrap()
 }
 
 fn get(addr: SocketAddr, path: &str) -> String {

@@ -32,7 +32,12 @@ impl Door {
         let dir = TestDir::new("door").absent();
         let mut config = VizConfig::plain("127.0.0.1:0".parse().unwrap(), dir.clone());
         change(&mut config);
-        let viz = VizServer::start(config, BrokerBackend::Remote(remote)).unwrap();
+        let viz = VizServer::start(
+            config,
+            strobe_viz::AccessConfig::default(),
+            BrokerBackend::Remote(remote),
+        )
+        .unwrap();
         let stop = Arc::new(AtomicBool::new(false));
         let stopped = Arc::clone(&stop);
         let end = std::thread::spawn(move || {

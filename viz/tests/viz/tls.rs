@@ -41,7 +41,12 @@ fn pages_are_served_over_tls_and_plain_text_is_not() {
     let (remote, _end) = pair();
     let mut config = VizConfig::plain("127.0.0.1:0".parse().unwrap(), dir.clone());
     config.tls = Some(files);
-    let viz = VizServer::start(config, BrokerBackend::Remote(remote)).unwrap();
+    let viz = VizServer::start(
+        config,
+        strobe_viz::AccessConfig::default(),
+        BrokerBackend::Remote(remote),
+    )
+    .unwrap();
 
     let mut roots = rustls::RootCertStore::empty();
     roots.add(CertificateDer::from(identity.ca_der.clone())).unwrap();

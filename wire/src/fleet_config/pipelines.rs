@@ -63,7 +63,6 @@ fn quote(text: &str) -> String {
 
 /// The name of the tables. It is also the key under which their text follows a host's values in `Configure`, and the
 /// name by which a host or broker locks them.
-#[doc(hidden)]
 pub const PIPELINES: &str = "pipeline";
 
 /// An agent that collects logs reports this digest at the start of each session, in place of the real one.
@@ -71,7 +70,6 @@ pub const PIPELINES: &str = "pipeline";
 /// A broker of any version then answers with `Configure`, so the agent learns that its configuration is current. A
 /// broker that knows pipelines includes them from then on. Other agents never get them: an older one would refuse the
 /// whole version.
-#[doc(hidden)]
 pub const DIGEST_WANTS_PIPELINES: u32 = u32::from_be_bytes(*b"PIPE");
 
 #[cfg(test)]

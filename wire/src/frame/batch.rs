@@ -310,7 +310,7 @@ mod tests {
     }
 
     fn encode(frames: &[Vec<u8>], batch_rows: usize) -> Vec<u8> {
-        let mut writer = FrameWriter::with_packed_schemas();
+        let mut writer = FrameWriter::default();
         let mut out = Vec::new();
         for batch in frames.chunks(batch_rows) {
             batch.iter().for_each(|frame| writer.put_batched(frame, &mut out));

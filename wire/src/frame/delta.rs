@@ -66,10 +66,8 @@ struct EncoderSlot {
 }
 
 impl DeltaLimits {
-    /// For one agent's QUIC stream, which loses nothing.
-    pub const STREAM: Self = Self { slots: 512, bytes: 256 << 10, deltas: u32::MAX };
-    /// The same since `strobe-agent/5`. A host with 1,000 containers has 400 sections, of 1.2 MB together.
-    pub(crate) const WIDE_STREAM: Self = Self { slots: 4096, bytes: 4 << 20, deltas: u32::MAX };
+    /// For one agent's QUIC stream, which loses nothing. A host with 1,000 containers has 400 sections, of 1.2 MB together.
+    pub const STREAM: Self = Self { slots: 4096, bytes: 4 << 20, deltas: u32::MAX };
     /// For a file of the WAL or the spool. A damaged record costs at most 60 rows of one section.
     pub const FILE: Self = Self { slots: 1 << 20, bytes: 256 << 20, deltas: 59 };
 }
@@ -90,7 +88,6 @@ impl DeltaEncoder {
     }
 
     /// Makes a new encoder the one at `index` among `count` that write to one file, each for its own hosts.
-    #[doc(hidden)]
     #[must_use]
     pub fn for_share(self, index: usize, count: usize) -> Self {
         assert!(index < count);

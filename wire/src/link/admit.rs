@@ -25,9 +25,10 @@ pub(super) fn admit(
     grace_s: u64,
 ) -> Result<AdmittedPeer, AdmissionRefusal> {
     let session = quic.crypto_session();
-    let alpn = negotiated_protocol(quic)
-        .and_then(|protocol| Alpn::of(&protocol))
-        .ok_or_else(|| refused("no supported protocol was negotiated"))?;
+    let alpn =
+        negotiated_protocol(quic).and_then(|protocol| Alpn::of(&protocol)).ok_or_else(|| {
+            refused("this program is too old for this broker: upgrade it to 0.1.3 or newer")
+        })?;
 
     // The peer's own certificate is the first of its chain. An enrolling client has none.
     let certificates = session

@@ -7,7 +7,6 @@ use super::endpoint::QuicLink;
 use super::event::{CODE_CLOSED, CloseReason, LinkEvent, TrafficCounts, sanitize_reason};
 use super::slot::{ConnId, ConnectionPhase, ConnectionSlot, slot_mut};
 use super::transport;
-use crate::message::FrameWriter;
 use crate::pki::fingerprint;
 use bytes::Bytes;
 use quinn_proto::{ConnectionHandle, Dir, StreamEvent, VarInt};
@@ -43,26 +42,10 @@ impl QuicLink {
         self.remote(conn).map_or_else(|| "a disconnected peer".to_owned(), |at| at.to_string())
     }
 
-    /// Returns whether both ends of an agent's connection know `Configure`, `Ask` and their replies.
-    pub fn knows_fleet_config(&mut self, conn: ConnId) -> bool {
-        self.slot(conn).is_some_and(|slot| alpn::knows_fleet_config(&slot.quic))
-    }
-
-    /// Returns whether both ends of an agent's connection know the `Clock` message.
-    pub fn knows_clocks(&mut self, conn: ConnId) -> bool {
-        self.slot(conn).is_some_and(|slot| alpn::knows_clocks(&slot.quic))
-    }
-
-    /// Returns the writer for a new stream of frames. It sends deltas if the peer reads them.
-    #[doc(hidden)]
-    pub fn frame_writer(&mut self, conn: ConnId) -> FrameWriter {
-        self.slot(conn).map(|slot| alpn::frame_writer(&slot.quic)).unwrap_or_default()
-    }
-
-    /// Returns whether both ends of a viz's connection know the `Origin` message. Ask after
-    /// [`LinkEvent::Connected`], and again for each new connection.
-    pub fn knows_origin(&mut self, conn: ConnId) -> bool {
-        self.slot(conn).is_some_and(|slot| alpn::knows_origin(&slot.quic))
+    /// Returns whether both ends of an enrolment's connection know `Join`, `AskTerms` and `Terms`.
+    pub fn knows_join(&mut self, conn: ConnId) -> bool {
+        let protocol = self.slot(conn).and_then(|slot| alpn::negotiated_protocol(&slot.quic));
+        protocol.as_deref() == Some(alpn::ENROL_WITH_FEATURES)
     }
 
     /// Returns the SHA-256 of the peer's certificate, or `None` for an enrolling client. Two connections

@@ -9,13 +9,11 @@ use std::time::Duration;
 
 pub(super) struct BrokerConnectionIds {
     key: hmac::Key,
-    /// Recognizes the ids of older versions, so that their peers learn of an upgrade at once.
-    older: HashedConnectionIdGenerator,
 }
 
 impl BrokerConnectionIds {
     pub(super) fn new(key: &[u8; 32]) -> Self {
-        Self { key: hmac::Key::new(hmac::HMAC_SHA256, key), older: quinn_id_generator(key) }
+        Self { key: hmac::Key::new(hmac::HMAC_SHA256, key) }
     }
 
     fn sign(&self, random: &[u8]) -> ConnectionId {
@@ -35,7 +33,7 @@ impl ConnectionIdGenerator for BrokerConnectionIds {
 
     fn validate(&self, id: &ConnectionId) -> Result<(), InvalidCid> {
         let random = id.get(..RANDOM_BYTES).ok_or(InvalidCid)?;
-        if self.sign(random) == *id { Ok(()) } else { self.older.validate(id) }
+        if self.sign(random) == *id { Ok(()) } else { Err(InvalidCid) }
     }
 
     fn cid_len(&self) -> usize {
@@ -71,14 +69,13 @@ mod tests {
     }
 
     #[test]
-    fn only_the_ids_of_the_same_broker_are_recognized_after_a_restart_or_an_upgrade() {
+    fn only_the_ids_of_the_same_broker_are_recognized_after_a_restart() {
         let restarted = BrokerConnectionIds::new(&[1; 32]);
         let recognized = |ids: &mut dyn ConnectionIdGenerator| {
             (0..100).filter(|_| restarted.validate(&ids.generate_cid()).is_ok()).count()
         };
 
         assert_eq!(recognized(&mut BrokerConnectionIds::new(&[1; 32])), 100);
-        assert_eq!(recognized(&mut quinn_id_generator(&[1; 32])), 100);
         assert!(recognized(&mut BrokerConnectionIds::new(&[2; 32])) <= 2);
     }
 }

@@ -72,6 +72,12 @@ pub enum CloseReason {
     /// The peer has forgotten it (it restarted).
     #[error("the peer restarted")]
     Reset,
+    /// The peer's machine is there, but nothing listens at its port any more.
+    #[error("nothing is listening on that port")]
+    PortClosed,
+    /// The broker speaks no version of the protocol that this side does.
+    #[error("the broker is too old for this program: upgrade it to 0.1.3 or newer")]
+    BrokerTooOld,
     /// A certificate was rejected.
     #[error(transparent)]
     Distrust(#[from] DistrustReason),
@@ -227,6 +233,11 @@ impl CloseReason {
             {
                 Self::Distrust(why)
             }
+            ConnectionError::ConnectionClosed(close)
+                if alert(close.error_code) == Some(NO_APPLICATION_PROTOCOL) =>
+            {
+                Self::BrokerTooOld
+            }
             // Expiry that is found after the handshake, as in a resumed session, has no TLS alert.
             ConnectionError::ApplicationClosed(close)
                 if close.error_code == VarInt::from_u32(CODE_EXPIRED) =>
@@ -288,4 +299,5 @@ const UNSUPPORTED_CERTIFICATE: u8 = 43;
 const CERTIFICATE_EXPIRED: u8 = 45;
 const UNKNOWN_CA: u8 = 48;
 const DECRYPT_ERROR: u8 = 51;
+const NO_APPLICATION_PROTOCOL: u8 = 120;
 const WHY_CHARS_MAX: usize = 240;

@@ -18,14 +18,12 @@ pub struct LentConnection {
 
 impl QuicLink {
     /// Returns `None` if the connection is over, or lent already.
-    #[doc(hidden)]
     pub fn lend(&mut self, conn: ConnId) -> Option<LentConnection> {
         self.slot(conn)?;
         LentConnection::take(self, conn.index)
     }
 
     /// Ends a [`Self::lend`].
-    #[doc(hidden)]
     pub fn take_back(&mut self, lent: LentConnection) {
         self.slots[lent.index as usize] = Some(lent.slot);
         if lent.has_credit {

@@ -13,7 +13,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 impl QuicLink {
-    /// Has a dialled connection end early if its port is found closed; see [`CloseReason::is_port_closed`].
+    /// Has a dialled connection end early if its port is found closed; see [`CloseReason::PortClosed`].
     pub fn watch_port(&mut self, conn: ConnId) {
         if self.slot(conn).is_some() && !self.watched_ports.contains(&conn) {
             self.watched_ports.push(conn);
@@ -55,22 +55,10 @@ impl QuicLink {
         }
 
         let conn = ConnId { index, generation: slot.generation };
-        self.events.push_back(LinkEvent::Closed {
-            conn,
-            why: CloseReason::Failed(PORT_CLOSED.to_owned()),
-        });
-        self.close(now, conn, PORT_CLOSED);
+        self.events.push_back(LinkEvent::Closed { conn, why: CloseReason::PortClosed });
+        self.close(now, conn, &CloseReason::PortClosed.to_string());
     }
 }
 
-impl CloseReason {
-    /// Whether the peer's machine is there, but nothing listens at its port any more.
-    #[must_use]
-    pub fn is_port_closed(&self) -> bool {
-        matches!(self, Self::Failed(why) if why == PORT_CLOSED)
-    }
-}
-
-const PORT_CLOSED: &str = "nothing is listening on that port";
 /// A live transport may hold its acknowledgement back for 25 ms.
 const DOUBT_MIN: Duration = Duration::from_millis(40);

@@ -215,7 +215,6 @@ impl LinkSocket {
     }
 
     /// Returns how many datagrams have come since the last call.
-    #[doc(hidden)]
     pub fn take_received_count(&mut self) -> u64 {
         std::mem::take(&mut self.received)
     }

@@ -118,9 +118,7 @@ impl TlsContext {
     /// Builds the server configuration. It accepts clients with a certificate of the CA, and clients
     /// without any. The link restricts the latter to enrolling once the ALPN is known.
     pub(super) fn server(&self) -> Result<Arc<ServerConfig>, LinkError> {
-        self.make_server(
-            [Alpn::Agent, Alpn::Viz, Alpn::Peer, Alpn::Enrol].map(Alpn::protocols).concat(),
-        )
+        self.make_server(Alpn::of_broker())
     }
 
     pub(super) fn make_server(

@@ -50,7 +50,6 @@ pub struct PlacedEntry<'a> {
 
 /// Why bytes are not a batch.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum LogFormatError {
     /// A newer program wrote it.
     #[error("log batch format {0} is not supported by this version; upgrade the broker")]

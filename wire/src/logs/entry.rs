@@ -229,7 +229,6 @@ impl EntryBuffer {
     }
 
     /// Gives the entries that have no level the one that `level_of` returns.
-    #[doc(hidden)]
     pub fn fill_levels(&mut self, mut level_of: impl FnMut(&LogEntry<'_>) -> LogLevel) {
         let mut rest = self.bytes.as_mut_slice();
         let mut previous_ns = 0;

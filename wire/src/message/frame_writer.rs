@@ -1,56 +1,26 @@
 //! Turns the frames of one stream into its messages.
 
-use super::{
-    ControlMessage, PREFIX_BYTES, TAG_BATCH, TAG_DELTA, TAG_FRAME, encode, packed_schema, prefix,
-};
+use super::{PREFIX_BYTES, TAG_BATCH, TAG_DELTA, TAG_FRAME, prefix};
 use crate::frame::batch::BatchEncoder;
 use crate::frame::delta::{DeltaEncoder, DeltaLimits};
-use bytes::Bytes;
 
-/// The sending end of one stream. The default sends whole frames and plain schemas, which every version reads.
-#[derive(Debug, Default)]
+/// The sending end of one stream.
+#[derive(Debug)]
 pub struct FrameWriter {
-    deltas: Option<DeltaEncoder>,
-    /// Whether the peer also reads batches.
-    packs_schemas: bool,
+    deltas: DeltaEncoder,
     batch: Option<Box<BatchEncoder>>,
 }
 
+impl Default for FrameWriter {
+    fn default() -> Self {
+        Self { deltas: DeltaEncoder::new(DeltaLimits::STREAM), batch: None }
+    }
+}
+
 impl FrameWriter {
-    /// For `strobe-agent/4`.
-    pub(crate) fn with_deltas() -> Self {
-        Self {
-            deltas: Some(DeltaEncoder::new(DeltaLimits::STREAM)),
-            packs_schemas: false,
-            batch: None,
-        }
-    }
-
-    /// For `strobe-agent/5`.
-    pub(crate) fn with_packed_schemas() -> Self {
-        Self {
-            deltas: Some(DeltaEncoder::new(DeltaLimits::WIDE_STREAM)),
-            packs_schemas: true,
-            batch: None,
-        }
-    }
-
-    /// Returns a schema's message, packed or plain, in a form that the peer reads.
-    #[must_use]
-    pub fn schema_message(&self, message: Bytes) -> Bytes {
-        if self.packs_schemas {
-            return message;
-        }
-        packed_schema::unpack(&message).map_or(message, |it| encode(&ControlMessage::Schema(it)))
-    }
-
-    /// Appends an empty batch, which tells the peer that frames will be held back. Returns `false` if it reads none.
-    #[must_use]
-    pub fn announce_batches(&mut self, out: &mut Vec<u8>) -> bool {
-        if self.packs_schemas {
-            append_batch(self.batch.get_or_insert_default(), out);
-        }
-        self.packs_schemas
+    /// Appends an empty batch, which tells the peer that frames will be held back.
+    pub fn announce_batches(&mut self, out: &mut Vec<u8>) {
+        append_batch(self.batch.get_or_insert_default(), out);
     }
 
     /// Like [`Self::put`], but adds a row to the open batch where that is possible. Call [`Self::end_batch`] before
@@ -83,7 +53,7 @@ impl FrameWriter {
     pub fn put(&mut self, frame: &[u8], out: &mut Vec<u8>) {
         let start = out.len();
         out.extend([0; PREFIX_BYTES]);
-        let tag = if self.deltas.as_mut().and_then(|deltas| deltas.encode(frame, out)).is_some() {
+        let tag = if self.deltas.encode(frame, out).is_some() {
             TAG_DELTA
         } else {
             out.extend_from_slice(frame);

@@ -70,7 +70,7 @@ impl MessageReader {
         Self {
             buffer: BytesMut::new(),
             message_bytes_max,
-            deltas: DeltaDecoder::new(DeltaLimits::WIDE_STREAM),
+            deltas: DeltaDecoder::new(DeltaLimits::STREAM),
             decoded: FrameBuffer::default(),
             is_buffer_reusable: true,
             batches: None,
@@ -78,7 +78,6 @@ impl MessageReader {
     }
 
     /// Returns whether the sender collects its frames into batches, and so may be silent for a minute.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_batches(&self) -> bool {
         self.batches.is_some()
@@ -126,7 +125,6 @@ impl MessageReader {
     ///
     /// # Errors
     /// As [`Self::pull`].
-    #[doc(hidden)]
     pub fn pull_frame(&mut self) -> Result<Option<Bytes>, MessageError> {
         let is_frame = matches!(self.buffer.get(PREFIX_BYTES - 1), Some(&(TAG_FRAME | TAG_DELTA)));
         if !is_frame || self.has_batched_frames() {
@@ -136,7 +134,6 @@ impl MessageReader {
     }
 
     /// Returns whether it holds no message, nor a part of one.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.buffer.is_empty() && !self.has_batched_frames()

@@ -10,7 +10,6 @@
 //! label name begins with a quote, so a program that does not know the form refuses it and never misreads it.
 
 /// Splits a comma-separated list. An item in double quotes may contain commas, and `""` for a quote.
-#[doc(hidden)]
 #[must_use]
 pub fn list_items(text: &str) -> Vec<String> {
     let mut items = Vec::new();

@@ -39,7 +39,6 @@ pub fn duration_ms(text: &str) -> Result<u64, String> {
 
 /// Parses a duration as Prometheus writes it: whole numbers with units, the largest unit first, as in `1h30m`.
 /// One that is too long for the result is `u64::MAX`. Each caller has its own limit.
-#[doc(hidden)]
 #[must_use]
 pub fn prometheus_duration_ms(mut text: &str) -> Option<u64> {
     // All parts share one pass over the units, so each unit must be smaller than the one before.

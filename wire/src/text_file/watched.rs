@@ -66,7 +66,7 @@ fn read_regular(path: &Path) -> Result<String, String> {
     if bytes.len() as u64 > BYTES_MAX {
         return Err(format!("it has more than {BYTES_MAX} bytes"));
     }
-    decode(bytes)
+    decode(&bytes).map_err(|why| why.to_string())
 }
 
 const BYTES_MAX: u64 = 1 << 20;

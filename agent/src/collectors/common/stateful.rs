@@ -7,12 +7,11 @@ use super::column_values::{ColumnValues, VanishPolicy};
 use crate::kernel::open_file::ReadBuffer;
 use crate::kernel::uname::Uname;
 use std::fmt;
-use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::time::Duration;
 use strobe_wire::schema::Column;
 
 /// A source that is read on its collector's interval. Its state survives repeated discovery.
-pub(crate) trait StatefulSource: Send + Sync + UnwindSafe + RefUnwindSafe {
+pub(crate) trait StatefulSource: Send + Sync {
     /// Takes a reading and keeps it. `now_ns` is the time since boot.
     fn read(&mut self, now_ns: u64);
 
@@ -23,7 +22,7 @@ pub(crate) trait StatefulSource: Send + Sync + UnwindSafe + RefUnwindSafe {
 /// A source with so many labels that its columns must not be named all at once. It numbers its series instead,
 /// and finds each by the index of a member and an index within that.
 #[cfg_attr(feature = "small", expect(dead_code, reason = "the small build has no such source"))]
-pub(crate) trait NumberedSource: Send + Sync + UnwindSafe + RefUnwindSafe {
+pub(crate) trait NumberedSource: Send + Sync {
     /// Returns whether there is anything to read, before the first reading. Must not block.
     fn has_any(&mut self, now_ns: u64) -> bool;
 
@@ -49,7 +48,7 @@ pub(super) struct StatefulCollector {
 }
 
 /// A source that the sampler's thread polls at every tick.
-pub(crate) trait PolledSource: Send + Sync + UnwindSafe + RefUnwindSafe {
+pub(crate) trait PolledSource: Send + Sync {
     /// Updates `out` if there is something new. Must not block.
     fn poll(&mut self, tick: &mut PollContext<'_>, out: &mut ColumnValues) -> PollOutcome;
 

@@ -207,8 +207,7 @@ impl RemoteWriteClient {
 
     fn answer(&mut self, context: &InputContext<'_>, input: &mut RemoteWriteInput) {
         let message = std::mem::replace(&mut self.message, HttpMessage::new(BODY_BYTES_MAX));
-        let mut words = message.line.split(' ');
-        let (method, path) = (words.next().unwrap_or(""), words.next().unwrap_or(""));
+        let (method, path) = (message.method.as_str(), message.target.as_str());
 
         let response = match (method, path.split('?').next()) {
             ("POST", Some("/api/v1/write")) => {

@@ -206,7 +206,7 @@ impl ScheduledScrape {
 
     /// Returns whether `message` is a redirect that the next request follows.
     fn follow_redirect(&mut self, message: &HttpMessage) -> Result<bool, String> {
-        let is_redirect = matches!(message.status(), 301 | 302 | 303 | 307 | 308);
+        let is_redirect = matches!(message.status, 301 | 302 | 303 | 307 | 308);
         if !is_redirect || message.location.is_empty() || !self.target.config.follows_redirects() {
             return Ok(false);
         }
@@ -222,7 +222,7 @@ impl ScheduledScrape {
     /// Ends a scrape whose response is complete.
     fn complete(&mut self, context: &InputContext<'_>, message: &HttpMessage, began: TickTime) {
         let bytes_max = self.target.config.bytes_max;
-        let body = match message.status() {
+        let body = match message.status {
             200 => decompress(&message.content_encoding, message.body(), bytes_max),
             status => Err(format!("the target returned status {status}")),
         };

@@ -44,7 +44,7 @@ impl SyslogSpool {
     pub(super) fn open(dir: &Path, bytes_max: u64) -> io::Result<Self> {
         let mut acknowledged = JournalPosition::default();
         let RecoveredJournal { journal, damage } =
-            Journal::recover_within(dir, BOUNDS, &mut |_, mut record| {
+            Journal::recover(dir, BOUNDS, &mut |_, mut record| {
                 acknowledged = acknowledged.max(take_position(&mut record).unwrap_or_default());
             })
             .map_err(io::Error::other)?;

@@ -1,6 +1,7 @@
 //! The chain of hashes that ties each line of the audit log to all before it. It does no I/O.
 
 use super::record::AuditRecord;
+use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -50,7 +51,7 @@ impl AuditHead {
     /// Returns the first line of a file that continues the chain from here.
     pub(super) fn header_line(&self) -> serde_json::Result<Vec<u8>> {
         let removed = Some(self.entries).filter(|entries| 0 < *entries);
-        let hash = removed.map(|_| hex(&self.hash));
+        let hash = removed.map(|_| HEXLOWER.encode(&self.hash));
         serde_json::to_vec(&AuditHeader { log: format!("{:016x}", self.log), removed, hash })
     }
 
@@ -60,7 +61,7 @@ impl AuditHead {
         record.n = self.entries + 1;
         record.hash.clear();
         let hash = chain_hash(&self.hash, &serde_json::to_vec(record)?);
-        record.hash = hex(&hash);
+        record.hash = HEXLOWER.encode(&hash);
         Ok(Self { log: self.log, entries: record.n, hash })
     }
 }
@@ -81,7 +82,7 @@ impl ChainVerifier {
         // The line's own bytes are hashed, which also covers fields that this version does not know.
         let field = format!(r#","hash":"{}"}}"#, record.hash);
         let covered = [line.strip_suffix(field.as_bytes()).unwrap_or(line), b"}"].concat();
-        let (hash, recorded) = (chain_hash(&self.end.hash, &covered), unhex(&record.hash));
+        let (hash, recorded) = (chain_hash(&self.end.hash, &covered), read_hash(&record.hash));
         if record.n != number || recorded != Some(hash) {
             self.note(format!("entry {number} or an earlier one was changed"));
         }
@@ -112,7 +113,7 @@ impl ChainVerifier {
         self.end.entries = self.removed;
 
         // A new chain starts from the header, which ties every entry to this log's id.
-        let continued = header.hash.as_deref().and_then(unhex);
+        let continued = header.hash.as_deref().and_then(read_hash);
         self.end.hash = continued.unwrap_or_else(|| Sha256::digest(line).into());
     }
 
@@ -132,19 +133,8 @@ fn chain_hash(before: &[u8; 32], line: &[u8]) -> [u8; 32] {
     Sha256::new().chain_update(before).chain_update(line).finalize().into()
 }
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
-fn unhex(text: &str) -> Option<[u8; 32]> {
-    let mut out = [0; 32];
-    if text.len() != 64 {
-        return None;
-    }
-    for (at, byte) in out.iter_mut().enumerate() {
-        *byte = u8::from_str_radix(text.get(2 * at..2 * at + 2)?, 16).ok()?;
-    }
-    Some(out)
+fn read_hash(text: &str) -> Option<[u8; 32]> {
+    HEXLOWER.decode(text.as_bytes()).ok()?.try_into().ok()
 }
 
 /// The entry by which the log records that it has removed its oldest ones.

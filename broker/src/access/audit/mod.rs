@@ -21,8 +21,5 @@ pub use chain::{AuditAnchor, AuditHead};
 pub use record::AuditEntry;
 pub use shared::AuditLog;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_audit::*;
-
 #[cfg(test)]
 mod tests;

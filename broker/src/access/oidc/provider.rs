@@ -194,7 +194,7 @@ fn read_answer(
     secrets: &[&str],
 ) -> Result<Value, SignOnFailure> {
     let failed = |why: ureq::Error| {
-        let advice = certificate_advice(&why.to_string(), "broker.oidc.ca_file");
+        let advice = certificate_advice(&why, "broker.oidc.ca_file");
         Unavailable.because(format!("{url}: {why}{advice}"))
     };
     let mut answer = answer.map_err(failed)?;

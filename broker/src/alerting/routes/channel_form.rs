@@ -86,9 +86,6 @@ pub(crate) fn add(
     let channel: NewChannel = serde_json::from_slice(&call.request.body).map_err(|_| {
         ServiceError::invalid(r#"expected JSON like {"name":…,"kind":…,"settings":{…}}"#)
     })?;
-    if !channel.filter.is_empty() {
-        call.services.documents.admit_alert_forms()?;
-    }
 
     let warnings = RefCell::new(Vec::new());
     edit_receivers(call, |receivers| {

@@ -78,10 +78,6 @@ pub(super) fn adjust(
     let documents = &call.services.documents;
     change.check(&describe(guide, &documents.current()))?;
 
-    // A leader of version 0.1.2 would ignore the mark, and page.
-    if change.is_always_on == Some(false) {
-        documents.admit_rule_episodes()?;
-    }
     documents.adjust_rule(name, call.requester.name(), |adjustment| change.apply(adjustment))?;
     Ok(Json(describe(guide, &documents.current())))
 }

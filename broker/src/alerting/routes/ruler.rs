@@ -145,8 +145,7 @@ impl<'a> RulerNamespace<'a> {
 impl RulerPath {
     fn of(call: &ServiceCall<'_, AlertingServices>) -> Result<Self, ServiceError> {
         // In a path, a plus sign is no space.
-        let decode =
-            |part: &str| percent_decode(&part.replace('+', "%2B")).map_err(ServiceError::invalid);
+        let decode = |part: &str| percent_decode(part).map_err(ServiceError::invalid);
         let (namespace, group) = call.path_param.split_once('/').unwrap_or((call.path_param, ""));
         if namespace.is_empty() {
             return Err(ServiceError::invalid("the path needs a namespace"));

@@ -176,7 +176,6 @@ pub(crate) fn save(
                 "`repeat` takes the place of `duration`, `starts_ms` and `ends_ms`",
             ));
         }
-        call.services.documents.admit_alert_forms()?;
     }
 
     let is_any_missed = misses_exporters(call, &silence.matchers);

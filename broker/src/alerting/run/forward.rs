@@ -181,7 +181,7 @@ fn deliver(config: &PrometheusConfig, group: usize, url: &str, due: &DueAlerts) 
         };
         match client.send(&request, &mut connection) {
             Ok(response) => report.remote_ms = response.date_ms,
-            Err(why) => report.error = Some(why),
+            Err(why) => report.error = Some(why.to_string()),
         }
         if connection.is_none() {
             break;

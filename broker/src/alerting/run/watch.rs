@@ -11,7 +11,7 @@ use crate::alerting::alert_service::OutageAlerts;
 use crate::alerting::delivery_service::{LinkChoice, not_sent};
 use crate::alerting::documents::ReloadScope;
 use crate::alerting::files::{LocalFiles, unmatched_patterns};
-use crate::alerting::outage::{OutageCause, OutageReporter};
+use crate::alerting::outage::{OutageReporter, is_reporter, lacks_leader, no_leader_alert};
 use crate::alerting::record_writer::RecordSnapshot;
 use crate::alerting::settings::AlertSettings;
 use crate::alerting::view::{PeerAlerting, PlaneView};
@@ -50,7 +50,7 @@ struct AlertWatchLoop {
 /// Fails if a file that the broker's own settings name is wrong, and otherwise returns the warnings about them.
 pub(crate) fn check_files(config: &BrokerConfig) -> Result<Vec<String>, String> {
     let settings = AlertSettings::of(&config.settings).map_err(|why| why.to_string())?;
-    Ok([unmatched_patterns(&settings), LocalFiles::read(&settings)?.check()?.warnings].concat())
+    Ok([unmatched_patterns(&settings), LocalFiles::read(&settings)?.check()?].concat())
 }
 
 pub(crate) fn start(parts: &BrokerParts, services: &AlertingServices) -> Result<(), BrokerError> {
@@ -159,15 +159,14 @@ impl AlertWatchLoop {
 
     fn watch_outage(&mut self) {
         let now = self.parts.peers.now();
-        let cause = OutageCause::of(&self.view, &self.gate)
-            .filter(|_| self.parts.alerts.tenure().is_none());
-        self.outage_ms = cause.map(|_| self.outage_ms.unwrap_or(now.monotonic_ms));
+        let is_outage = lacks_leader(&self.view) && self.parts.alerts.tenure().is_none();
+        self.outage_ms = is_outage.then(|| self.outage_ms.unwrap_or(now.monotonic_ms));
         let is_due =
             self.outage_ms.is_some_and(|since| since + self.outage_timeout_ms <= now.monotonic_ms);
 
-        match (cause, &self.reporter) {
-            (Some(cause), _) if is_due && !self.is_reporting() => self.begin_report(cause),
-            (None, Some(reporter)) => {
+        match (is_outage, &self.reporter) {
+            (true, _) if is_due && !self.is_reporting() => self.begin_report(),
+            (false, Some(reporter)) => {
                 lock(reporter).resolve(now);
                 *lock(&self.parts.alerts.outage_alerts) = None;
             }
@@ -183,12 +182,12 @@ impl AlertWatchLoop {
         self.reporter.as_ref().is_some_and(|reporter| lock(reporter).is_firing())
     }
 
-    fn begin_report(&mut self, cause: OutageCause) {
+    fn begin_report(&mut self) {
         let documents = self.parts.documents.current();
         let (config, settings) = (documents.sending_config(), &documents.settings);
         let has_audience = documents.why_not_sending().is_none()
             && (config.has_routes() || documents.forwarding().is_some());
-        if !has_audience || !cause.falls_to(self.view.me, &self.parts.peers.survey()) {
+        if !has_audience || !is_reporter(self.view.me, &self.parts.peers.survey()) {
             return;
         }
 
@@ -199,7 +198,7 @@ impl AlertWatchLoop {
         let silences = last_state.as_ref().map(|state| state.silences().cloned().collect());
 
         let mut alert =
-            cause.alert(self.view.me, settings.external_labels.clone(), &settings.external_url);
+            no_leader_alert(self.view.me, settings.external_labels.clone(), &settings.external_url);
         alert.starts_ms = now_ms;
         *lock(&self.parts.alerts.outage_alerts) = Some(OutageAlerts {
             cause: Arc::new(alert.clone()),

@@ -1,12 +1,14 @@
 //! How an empty broker finds or founds its cluster. It does so before it starts, so it never serves anybody by itself.
 //!
-//! It asks each other seed to let it join, and meanwhile answers the same request with [`empty_answer`]. Only the first seed
+//! It asks each other seed to let it join, and meanwhile answers the same request as [`WaitingSeed::Empty`]. Only the first seed
 //! founds, and only if all others have given that answer in one round. Silence never counts, so a lost disk cannot
 //! found a second cluster.
 
 use super::handle::{RAFT_FILE, random_disk_id, random_id};
-use super::join::request_to_join;
+use super::join::{JoinError, request_to_join};
+use crate::cluster::join_terms::WaitingSeed;
 use crate::cluster::keys::FormationSettings;
+use crate::cluster::released_join::{read_waiting, write_waiting};
 use crate::cluster::secret::join_token;
 use crate::system::clock::{monotonic, sleep_until, wall_s};
 use crate::system::database;
@@ -19,8 +21,8 @@ use std::path::Path;
 use std::time::Duration;
 use strobe_cluster::{AgreedState, NodeIdentity, RaftStore};
 use strobe_journal::disk;
-use strobe_wire::link::DistrustReason;
 use strobe_wire::link::{Alpn, LinkEvent, LinkSocket, QuicLink};
+use strobe_wire::link::{CloseReason, DistrustReason};
 use strobe_wire::lookup::addresses;
 use strobe_wire::message::{ControlMessage, IncomingMessage, MessageReader, encode};
 use strobe_wire::pki::{CertificateAuthority, EnrolmentToken};
@@ -40,6 +42,23 @@ pub(crate) enum FoundPlace {
     Member(NodeIdentity),
 }
 
+/// Why a seed has not admitted this broker.
+#[derive(PartialEq, Eq, Debug, thiserror::Error)]
+pub(super) enum SeedError {
+    #[error("it is empty, and waits for a cluster too")]
+    Empty,
+    #[error("no reply (UDP)")]
+    Silence,
+    #[error("it has another cluster secret, or none")]
+    OtherSecret,
+    #[error(
+        "cannot reach the broker at {remote}: {why}. Check that a broker is running there, that its UDP port is open, and that it has the same cluster secret"
+    )]
+    Closed { remote: std::net::SocketAddr, why: CloseReason },
+    #[error("{0}")]
+    Other(String),
+}
+
 /// The socket of a broker that has not started yet.
 pub(crate) struct WaitingListener<'a> {
     pub(crate) socket: &'a mut LinkSocket,
@@ -55,7 +74,7 @@ pub(crate) fn find_place(
     check_founding: &(dyn Fn(&StopFlag) -> Result<Option<String>, String> + Sync),
 ) -> io::Result<FoundPlace> {
     let token = join_token(authority);
-    listener.answer_during(&empty_answer(&settings.name), |stopping| {
+    listener.answer_during(&write_waiting(&settings.name, &WaitingSeed::Empty), |stopping| {
         search(settings, token, check_founding, stopping)
     })
 }
@@ -159,9 +178,7 @@ fn search(
             }
         }
 
-        if seeds.first() == Some(name)
-            && answers.iter().all(|(seed, why)| *why == empty_answer(seed))
-        {
+        if seeds.first() == Some(name) && answers.values().all(|why| *why == SeedError::Empty) {
             match check_founding(stopping)? {
                 None => {
                     log::warn!("no seed has a cluster, so this broker founds one");
@@ -182,22 +199,25 @@ pub(super) fn ask(
     name: &str,
     token: EnrolmentToken,
     disk: u64,
-) -> Result<NodeIdentity, String> {
-    let mut failure = "no reply (UDP)".to_owned();
-    for remote in addresses(seed).map_err(|why| why.to_string())? {
+) -> Result<NodeIdentity, SeedError> {
+    let mut failure = SeedError::Silence;
+    for remote in addresses(seed).map_err(|why| SeedError::Other(why.to_string()))? {
         match request_to_join(remote, token, name.to_owned(), disk) {
             Ok(Some(joined)) => {
                 return Ok(NodeIdentity { cluster: joined.cluster, broker: joined.broker, disk });
             }
             Ok(None) => {}
-            Err(why) if why == empty_answer(seed) => return Err(why),
-            Err(why) if why.contains(&DistrustReason::BrokerForeign.to_string()) => {
-                "it has another cluster secret, or none".clone_into(&mut failure);
+            Err(JoinError::Refused(why))
+                if read_waiting(seed, &why) == Some(WaitingSeed::Empty) =>
+            {
+                return Err(SeedError::Empty);
             }
-            Err(why) => {
-                failure =
-                    why.replace("the token is from its cluster", "it has the same cluster secret");
-            }
+            Err(JoinError::Closed {
+                why: CloseReason::Distrust(DistrustReason::BrokerForeign),
+                ..
+            }) => failure = SeedError::OtherSecret,
+            Err(JoinError::Closed { remote, why }) => failure = SeedError::Closed { remote, why },
+            Err(why) => failure = SeedError::Other(why.to_string()),
         }
     }
     Err(failure)
@@ -220,7 +240,12 @@ fn answer_joins(answer: &str, socket: &mut LinkSocket, link: &mut QuicLink) {
                 _ = link.recv(conn, stream, &mut reader);
                 match reader.pull() {
                     Ok(Some(IncomingMessage::Control(message)))
-                        if matches!(*message, ControlMessage::Join { .. }) =>
+                        if matches!(
+                            *message,
+                            ControlMessage::Join { .. }
+                                | ControlMessage::AskTerms { .. }
+                                | ControlMessage::ReleasedJoin { .. }
+                        ) =>
                     {
                         _ = link.send(
                             conn,
@@ -236,11 +261,6 @@ fn answer_joins(answer: &str, socket: &mut LinkSocket, link: &mut QuicLink) {
         }
     }
     socket.transmit(now, link);
-}
-
-/// It names the broker, because an outdated DNS record may lead to another. Other versions compare this text.
-pub(super) fn empty_answer(name: &str) -> String {
-    format!("{name} is empty, and waits for a cluster too")
 }
 
 const STARTING: &str = "this broker has not joined its cluster yet";

@@ -8,7 +8,7 @@ use super::queues::{PlaneSenders, PlaneThread, stop_thread};
 use super::raft_thread::{self, open_database, open_store};
 use super::single_node;
 use crate::cluster::host_record;
-use crate::cluster::join_version::marked_disk_id;
+use crate::cluster::released_join::marked_disk_id;
 use crate::cluster::{
     ClusterReport, ConfigVersions, PlaneCommand, PlaneRequest, PlaneResponse, StateVisitor,
     load_alone,
@@ -324,13 +324,14 @@ impl PlaneHandle {
         address: Option<&str>,
         disk: u64,
     ) -> Result<JoinedCluster, String> {
-        let remotes = addresses(seed)
-            .map_err(|why| format!("cannot resolve {seed:?} as HOST:PORT: {why}"))?;
+        let remotes = super::join::resolve(seed).map_err(|why| why.to_string())?;
 
         // A name may have several addresses, and the broker may listen on only one of them.
         for remote in remotes {
             let own_address = self.address_seen_from(remote, address)?;
-            if let Some(joined) = request_to_join(remote, token, own_address, disk)? {
+            if let Some(joined) =
+                request_to_join(remote, token, own_address, disk).map_err(|why| why.to_string())?
+            {
                 return Ok(joined);
             }
         }

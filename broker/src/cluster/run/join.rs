@@ -1,9 +1,11 @@
 //! The exchange by which a broker joins a cluster: it presents a token, and gets its id and the fleet's authority.
 
-use crate::cluster::join_terms::{JoinTerms, question_for};
+use crate::cluster::join_terms::{JoinTerms, WaitingSeed};
+use crate::cluster::released_join;
 use crate::system::clock::{monotonic, sleep_until, wall_s};
 use std::net::SocketAddr;
 use std::time::Duration;
+use strobe_wire::link::{CloseReason, LinkError, StreamError};
 use strobe_wire::link::{
     DialMode, LinkConfig, LinkEvent, LinkSide, LinkSocket, OffloadMode, QuicLink, SocketConfig,
 };
@@ -21,9 +23,43 @@ pub(super) struct JoinedCluster {
 /// What a broker says when it is asked for the terms of joining.
 pub(crate) enum TermsAnswer {
     Terms(JoinTerms),
-    /// It is in no cluster, is of an earlier version, or does not accept the token.
-    Refused(String),
+    Waiting(WaitingSeed),
+    /// It is in no cluster, or does not accept the token.
+    Refused,
     Silence,
+}
+
+/// Why a request to a member has no answer, or not the wanted one.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum JoinError {
+    #[error("cannot resolve {seed:?} as HOST:PORT: {source}")]
+    Resolve { seed: String, source: std::io::Error },
+    #[error("cannot open a socket: {0}")]
+    Bind(std::io::Error),
+    #[error("cannot receive: {0}")]
+    Receive(std::io::Error),
+    #[error(transparent)]
+    Link(#[from] LinkError),
+    #[error(transparent)]
+    Stream(#[from] StreamError),
+    #[error("the broker does not allow opening a stream")]
+    NoStream,
+    #[error(
+        "cannot reach the broker at {remote}: {why}. Check that a broker is running there, that its UDP port is open, and that the token is from its cluster"
+    )]
+    Closed { remote: SocketAddr, why: CloseReason },
+    /// The request was sent, so the cluster may have used up the token and added this broker.
+    #[error(
+        "{0} accepted the request but did not respond: the outcome is unknown. Check `strobe cluster status` there before you try again with another token"
+    )]
+    NoResponse(SocketAddr),
+    /// The member's reason.
+    #[error("{0}")]
+    Refused(String),
+    #[error("the broker's response is malformed")]
+    Malformed,
+    #[error("the broker's certificate authority does not match the token")]
+    ForeignAuthority,
 }
 
 /// Asks the broker at `remote` to admit this one, which others reach at `address`.
@@ -34,31 +70,36 @@ pub(super) fn request_to_join(
     token: EnrolmentToken,
     address: String,
     disk: u64,
-) -> Result<Option<JoinedCluster>, String> {
-    let request = ControlMessage::Join { secret: token.secret.to_vec(), address, disk };
+) -> Result<Option<JoinedCluster>, JoinError> {
+    let features = strobe_cluster::kinds::feature_names().into_iter().collect();
+    let request = ControlMessage::Join { secret: token.secret.to_vec(), address, disk, features };
     exchange(remote, token, &request)?.map(|answer| read_answer(answer, token)).transpose()
 }
 
 /// Asks the broker at `seed` what joining would mean.
-pub(crate) fn ask_for_terms(seed: &str, token: EnrolmentToken) -> Result<TermsAnswer, String> {
-    let question = ControlMessage::Join {
-        secret: question_for(&token.secret),
-        address: String::new(),
-        disk: 0,
-    };
-    for remote in
-        addresses(seed).map_err(|why| format!("cannot resolve {seed:?} as HOST:PORT: {why}"))?
-    {
+pub(crate) fn ask_for_terms(seed: &str, token: EnrolmentToken) -> Result<TermsAnswer, JoinError> {
+    let question = ControlMessage::AskTerms { secret: token.secret.to_vec() };
+
+    for remote in resolve(seed)? {
         match exchange(remote, token, &question)? {
-            Some(ControlMessage::Refused { why }) => {
-                return Ok(JoinTerms::from_refusal(&why)
-                    .map_or(TermsAnswer::Refused(why), TermsAnswer::Terms));
+            Some(ControlMessage::Terms { json }) => {
+                return serde_json::from_str(&json)
+                    .map(TermsAnswer::Terms)
+                    .map_err(|_| JoinError::Malformed);
             }
-            Some(_) => return Err(MALFORMED.to_owned()),
+            Some(ControlMessage::Refused { why }) => {
+                return Ok(released_join::read_waiting(seed, &why)
+                    .map_or(TermsAnswer::Refused, TermsAnswer::Waiting));
+            }
+            Some(_) => return Err(JoinError::Malformed),
             None => {}
         }
     }
     Ok(TermsAnswer::Silence)
+}
+
+pub(super) fn resolve(seed: &str) -> Result<Vec<SocketAddr>, JoinError> {
+    addresses(seed).map_err(|source| JoinError::Resolve { seed: seed.to_owned(), source })
 }
 
 /// Returns the answer to one message, or `None` if nobody accepts the connection.
@@ -66,13 +107,15 @@ fn exchange(
     remote: SocketAddr,
     token: EnrolmentToken,
     request: &ControlMessage,
-) -> Result<Option<ControlMessage>, String> {
+) -> Result<Option<ControlMessage>, JoinError> {
     // The broker's own socket and link belong to the network loop, and trust only the old authority.
-    let any = if remote.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" };
-    let bind = any.parse().map_err(|_| "no address to bind")?;
+    let bind = if remote.is_ipv4() {
+        SocketAddr::from(([0u8; 4], 0))
+    } else {
+        SocketAddr::from(([0u8; 16], 0))
+    };
     let config = SocketConfig { bind, offload: OffloadMode::Off, batch: 1, kernel_bytes: 0 };
-    let mut socket =
-        LinkSocket::bind(&config).map_err(|why| format!("cannot open a socket: {why}"))?;
+    let mut socket = LinkSocket::bind(&config).map_err(JoinError::Bind)?;
     let mut link = QuicLink::new(&LinkConfig {
         identity: None,
         side: LinkSide::Viz,
@@ -81,15 +124,13 @@ fn exchange(
         wall_s: wall_s(),
         seed: None,
         accept: None,
-    })
-    .map_err(|why| why.to_string())?;
+    })?;
 
     // Without a certificate of that fleet, the other side is recognised by the fingerprint in the token.
     let (answered_by, connected_by) = (monotonic() + JOIN_TIMEOUT, monotonic() + CONNECT_TIMEOUT);
     let mode = DialMode::Enrol { fingerprint: token.fingerprint };
-    let conn = link.connect(monotonic(), remote, &mode).map_err(|why| why.to_string())?;
+    let conn = link.connect(monotonic(), remote, &mode)?;
     let (mut reader, mut request_stream) = (MessageReader::default(), None);
-    let mut request = [encode(request)];
 
     while monotonic() < answered_by {
         let now = monotonic();
@@ -97,32 +138,31 @@ fn exchange(
             return Ok(None);
         }
 
-        socket.receive(now, &mut link).map_err(|why| format!("cannot receive: {why}"))?;
+        socket.receive(now, &mut link).map_err(JoinError::Receive)?;
         link.on_timeout(now);
         while let Some(event) = link.poll() {
             match event {
                 LinkEvent::Connected { .. } => {
-                    let stream =
-                        link.open(conn).ok_or("the broker does not allow opening a stream")?;
-                    link.send(conn, stream, &mut request).map_err(|why| why.to_string())?;
+                    let stream = link.open(conn).ok_or(JoinError::NoStream)?;
+                    let request = if link.knows_join(conn) {
+                        request.clone()
+                    } else {
+                        released_join::write_request(request)
+                    };
+                    link.send(conn, stream, &mut [encode(&request)])?;
                     request_stream = Some(stream);
                 }
                 LinkEvent::Readable { stream, .. } if Some(stream) == request_stream => {
                     // The answer may arrive in several parts.
-                    link.recv(conn, stream, &mut reader).map_err(|why| why.to_string())?;
-                    let incoming = reader.pull().map_err(|why| why.to_string())?;
+                    link.recv(conn, stream, &mut reader)?;
+                    let incoming = reader.pull().map_err(|_| JoinError::Malformed)?;
                     if let Some(IncomingMessage::Control(message)) = incoming {
                         link.close(now, conn, "joined");
                         socket.transmit(now, &mut link);
-                        return Ok(Some(*message));
+                        return Ok(Some(released_join::read_answer(*message)));
                     }
                 }
-                LinkEvent::Closed { why, .. } => {
-                    return Err(format!(
-                        "cannot reach the broker at {remote}: {why}. Check that a broker is running \
-                         there, that its UDP port is open, and that the token is from its cluster"
-                    ));
-                }
+                LinkEvent::Closed { why, .. } => return Err(JoinError::Closed { remote, why }),
                 _ => {}
             }
         }
@@ -130,33 +170,26 @@ fn exchange(
         sleep_until(now + POLL_EVERY);
     }
 
-    // The request was sent, so the cluster may have used up the token and added this broker.
-    Err(format!(
-        "{remote} accepted the request but did not respond: the outcome is unknown. Check `strobe cluster \
-         status` there before you try again with another token"
-    ))
+    Err(JoinError::NoResponse(remote))
 }
 
-fn read_answer(message: ControlMessage, token: EnrolmentToken) -> Result<JoinedCluster, String> {
+fn read_answer(message: ControlMessage, token: EnrolmentToken) -> Result<JoinedCluster, JoinError> {
     match message {
         ControlMessage::Joined { cluster, broker, key, ca } => {
             let authority =
-                CertificateAuthority::of_parts(key, ca).map_err(|why| why.to_string())?;
+                CertificateAuthority::of_parts(key, ca).map_err(|_| JoinError::Malformed)?;
 
             // This authority is about to replace the broker's own, so it must be the one that the operator meant.
             if authority.fingerprint() != token.fingerprint {
-                return Err(
-                    "the broker's certificate authority does not match the token".to_owned()
-                );
+                return Err(JoinError::ForeignAuthority);
             }
             Ok(JoinedCluster { cluster, broker, authority })
         }
-        ControlMessage::Refused { why } => Err(why),
-        _ => Err(MALFORMED.to_owned()),
+        ControlMessage::Refused { why } => Err(JoinError::Refused(why)),
+        _ => Err(JoinError::Malformed),
     }
 }
 
-const MALFORMED: &str = "the broker's response is malformed";
 /// Long enough for two proposals at the other broker, at their slowest.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(25);
 /// A handshake is two round trips, and its lost datagrams are sent again.

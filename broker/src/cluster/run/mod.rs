@@ -15,4 +15,3 @@ pub(crate) use handle::{PlaneHandle, RAFT_FILE, no_reply};
 pub(crate) use join::{TermsAnswer, ask_for_terms};
 pub use queues::ClusterLinkParts;
 pub(crate) use queues::{PlaneMessage, PlaneReceivers, queues};
-pub(crate) use raft_thread::read_saved_state;

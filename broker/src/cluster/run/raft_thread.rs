@@ -161,16 +161,6 @@ fn new_plane(store: RaftStore, timing: RaftTiming) -> Result<ControlPlane, NodeE
     ControlPlane::new(store, NodeConfig::paced(seed, timing), monotonic())
 }
 
-/// Returns the agreed state in the directory of a stopped broker, or `None` if that is in no cluster.
-pub(crate) fn read_saved_state(dir: &Path) -> Result<Option<AgreedState>, String> {
-    let path = dir.join(super::RAFT_FILE);
-    if !path.exists() {
-        return Ok(None);
-    }
-    let database = open_database(&path).map_err(|why| why.to_string())?;
-    let store = open_store(database).map_err(|why| why.to_string())?;
-    AgreedState::of_image(&store.state().image()).map(Some).map_err(|why| why.to_string())
-}
 
 /// Opens a store that has been in use.
 pub(super) fn open_store(database: Database) -> Result<RaftStore, strobe_cluster::StoreError> {

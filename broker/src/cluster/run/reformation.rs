@@ -1,6 +1,6 @@
 //! How the restored brokers of a cluster form it again. They do so before they start.
 //!
-//! Each asks the others what they are, and meanwhile answers that with [`restored_answer`].
+//! Each asks the others what they are, and meanwhile answers that as [`WaitingSeed::Restored`].
 //!
 //! | what it hears | what it does |
 //! |---|---|
@@ -11,11 +11,12 @@
 //!
 //! Silence never passes the founder's place on, so that two parts of a network cannot both found a cluster.
 
-use super::formation::{ASK_EVERY, FoundPlace, WaitingListener, ask, empty_answer};
+use super::formation::{ASK_EVERY, FoundPlace, WaitingListener, ask};
 use super::handle::random_disk_id;
 use super::join::{TermsAnswer, ask_for_terms};
-use crate::cluster::join_terms::JoinTerms;
+use crate::cluster::join_terms::{JoinTerms, WaitingSeed};
 use crate::cluster::keys::FormationSettings;
+use crate::cluster::released_join::write_waiting;
 use crate::cluster::secret::join_token;
 use crate::system::clock::{monotonic, sleep_until};
 use crate::system::threads::StopFlag;
@@ -67,7 +68,8 @@ pub(crate) fn find_former_place(
         }
     };
     let token = join_token(authority);
-    let answer = restored_answer(reformation.name, &former.cluster, former.id);
+    let restored = WaitingSeed::Restored { cluster: former.cluster.clone(), id: former.id };
+    let answer = write_waiting(reformation.name, &restored);
     listener.answer_during(&answer, |stopping| reformation.search(token, stopping))
 }
 
@@ -182,10 +184,11 @@ impl<'a> Reformation<'a> {
         answers: &BTreeMap<&'a str, TermsAnswer>,
     ) -> Result<NextStep<'a>, String> {
         let FormerMember { cluster, id, addresses, .. } = self.former;
-        let says = |address: &str, text: String| matches!(&answers[address], TermsAnswer::Refused(why) if *why == text);
-        let is_empty = |address: &str| says(address, empty_answer(address));
-        let is_restored_as =
-            |address: &str, id: u64| says(address, restored_answer(address, cluster, id));
+        let says = |address: &str, wanted: WaitingSeed| matches!(&answers[address], TermsAnswer::Waiting(seed) if *seed == wanted);
+        let is_empty = |address: &str| says(address, WaitingSeed::Empty);
+        let is_restored_as = |address: &str, id: u64| {
+            says(address, WaitingSeed::Restored { cluster: cluster.clone(), id })
+        };
 
         let others = || self.brokers.iter().copied().filter(|address| *address != self.name);
         if let Some(twin) = others().find(|address| is_restored_as(address, *id)) {
@@ -216,11 +219,6 @@ impl<'a> Reformation<'a> {
     }
 }
 
-/// Other versions compare this text.
-fn restored_answer(name: &str, cluster: &str, id: u64) -> String {
-    format!("{name} was restored as broker {id} of {cluster}, and waits for that cluster")
-}
-
 const REHEARSE: &str = "to rehearse, use plain `strobe restore` into an empty directory";
 
 #[cfg(test)]
@@ -241,8 +239,8 @@ mod tests {
 
     #[test]
     fn one_broker_founds_and_only_beside_a_majority_and_no_living_cluster() {
-        use TermsAnswer::{Refused, Silence, Terms};
-        let waits = |name, id| Refused(restored_answer(name, "old", id));
+        use TermsAnswer::{Silence, Terms, Waiting};
+        let waits = |id| Waiting(WaitingSeed::Restored { cluster: "old".to_owned(), id });
         let member = |cluster: &str, has_leader, awaited: &[u64], copied: &[u64]| {
             let (awaited, copied) = (awaited.to_vec(), copied.to_vec());
             Terms(JoinTerms {
@@ -255,18 +253,22 @@ mod tests {
         };
 
         for (id, answers, expected) in [
-            (1, [Silence, waits("b", 2), Silence], "Ok(Found)"),
-            (1, [waits("a", 1), Silence, Silence], "not restored yet: b, c"),
+            (1, [Silence, waits(2), Silence], "Ok(Found)"),
+            (1, [waits(1), Silence, Silence], "not restored yet: b, c"),
             (
                 1,
-                [Silence, Refused(restored_answer("b", "other", 2)), Silence],
+                [
+                    Silence,
+                    Waiting(WaitingSeed::Restored { cluster: "other".to_owned(), id: 2 }),
+                    Silence,
+                ],
                 "not restored yet: b, c",
             ),
-            (2, [Silence, Silence, waits("c", 3)], "a founds it"),
-            (2, [waits("a", 1), Silence, waits("c", 3)], "a founds it"),
-            (2, [Refused(empty_answer("a")), Silence, Silence], "Ok(Found)"),
-            (1, [Silence, waits("b", 1), waits("c", 3)], "broker 1 too"),
-            (1, [Silence, waits("b", 2), member("old", false, &[], &[])], "no quorum"),
+            (2, [Silence, Silence, waits(3)], "a founds it"),
+            (2, [waits(1), Silence, waits(3)], "a founds it"),
+            (2, [Waiting(WaitingSeed::Empty), Silence, Silence], "Ok(Found)"),
+            (1, [Silence, waits(1), waits(3)], "broker 1 too"),
+            (1, [Silence, waits(2), member("old", false, &[], &[])], "no quorum"),
             (1, [member("old", true, &[], &[]), Silence, Silence], "still runs at a"),
             (1, [Silence, member("old", true, &[], &[]), Silence], "Join(\"b\")"),
             (1, [Silence, member("old", true, &[], &[1]), Silence], "has a copy"),

@@ -3,7 +3,6 @@
 mod marks;
 mod sending;
 
-use super::opened_copy::serious_damage;
 use super::partner::PartnerKeeper;
 use super::service::{CopyService, new_id, wal_ends};
 use super::status::LAG_S_MAX;
@@ -31,9 +30,9 @@ struct StateFollower {
 }
 
 /// Records where the last run ended. Call it before any thread writes to the stores.
-pub(crate) fn begin_run(parts: &BrokerParts, damage: &[String]) -> Result<RunHistory, BrokerError> {
+pub(crate) fn begin_run(parts: &BrokerParts, is_damaged: bool) -> Result<RunHistory, BrokerError> {
     let damaged = [
-        serious_damage(damage).map(|_| StoreKind::Samples),
+        is_damaged.then_some(StoreKind::Samples),
         (parts.logs.stats().damaged > 0).then_some(StoreKind::Logs),
     ];
     let found = StartReport {

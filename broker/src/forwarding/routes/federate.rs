@@ -31,7 +31,7 @@ pub(super) fn latest(
     call: &ServiceCall<'_, ForwardingService>,
 ) -> Result<ApiResponse, ServiceError> {
     let text = call.services.queries.run_for(call, |query| {
-        let text = render(select(call, query)?, query.engine.store().warnings());
+        let text = render(select(call, query)?, query.engine.store().warning_texts());
         query.deadline.elapsed_ms().map(|_| text)
     });
     Ok(match text {

@@ -213,9 +213,11 @@ impl WindowMerger {
                     self.silent.get(&id).map_or(Ok(()), Err)?;
                     let body = serde_json::to_vec(&request).map_err(|why| why.to_string())?;
                     let answer = service.parts.peers.ask_while(id, WINDOW_PATH, body, is_wanted);
-                    let bytes = answer.inspect_err(|why| {
-                        self.silent.extend((!is_wanted()).then(|| (id, why.clone())));
-                    })?;
+                    let bytes = answer
+                        .inspect_err(|why| {
+                            self.silent.extend((!is_wanted()).then(|| (id, why.to_string())));
+                        })
+                        .map_err(|why| why.to_string())?;
                     rkyv::from_bytes::<Option<WindowPage>, rkyv::rancor::Failure>(&bytes)
                         .map_err(|_| "its answer is malformed")?
                 }

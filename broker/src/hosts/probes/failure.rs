@@ -65,9 +65,7 @@ impl ProbeError {
             ureq::Error::Timeout(_) => Self::TimedOut(doing),
             ureq::Error::Io(error) => Self::from_io(&error, doing),
             ureq::Error::LargeResponseHeader(..) => Self::LargeHeaders,
-            ureq::Error::Protocol(why) if why.to_string().contains("too many headers") => {
-                Self::LargeHeaders
-            }
+            ureq::Error::Protocol(ureq_proto::Error::HttpParseTooManyHeaders) => Self::LargeHeaders,
             // These errors may quote the response.
             _ => Self::NotHttp,
         }

@@ -167,7 +167,7 @@ impl ProbeRequest {
         attempt: &mut ProbeAttempt<'_>,
         trace: Arc<Mutex<ConnectionTrace>>,
     ) -> Result<PreparedRequest, ProbeError> {
-        let uri = parse_url(self.url.as_str()).map_err(ProbeError::Other)?;
+        let uri = parse_url(self.url.as_str()).map_err(|why| ProbeError::Other(why.to_string()))?;
         let Self { url, address, is_foreign, .. } = self;
         let pin = attempt.spec.pin.clone().filter(|_| !is_foreign);
         let to = Destination {

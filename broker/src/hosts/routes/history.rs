@@ -190,9 +190,7 @@ fn evaluate(
 
     body.raw("]}");
     body.warnings(&query.warnings());
-    body.infos(&Vec::from_iter(
-        query.engine.notes().into_iter().filter(|note| strobe_promql::is_approximation(note)),
-    ));
+    body.infos(&Vec::from_iter(query.engine.notes_of(&[strobe_promql::RemarkKind::Approximation])));
     response::within_limit(body, query.limits)
 }
 

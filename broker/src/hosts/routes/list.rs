@@ -239,7 +239,11 @@ mod tests {
             [("tcp:22".to_owned(), 3.0), ("tcp:80".to_owned(), 1.0), ("quic:1".to_owned(), 0.0)]
                 .map(|(check, strikes)| CheckStrikes { check, strikes });
         let machines = MachineListing {
-            configurations: vec![Some(HostConfigStatus::Unmanaged { managed: false })],
+            configurations: vec![Some(HostConfigStatus {
+                running: Default::default(),
+                wanted: None,
+                lags: false,
+            })],
             events: BTreeMap::new(),
             addresses: BTreeMap::new(),
             hosts: vec![host(1, "a", 99_000), host(2, "b", 50_000), host(3, "c", 99_000)],

@@ -87,5 +87,5 @@ fn run_check(
             Err(why) => failure = failure.or(Some(why)),
         }
     }
-    Err(failure.unwrap_or_else(|| format!("{} has no address", job.address)))
+    Err(failure.map_or_else(|| format!("{} has no address", job.address), |why| why.to_string()))
 }

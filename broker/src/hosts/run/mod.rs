@@ -9,7 +9,6 @@ pub(crate) mod liveness;
 pub(crate) mod probes;
 mod series_ends;
 mod takeover;
-pub(crate) mod token_claims;
 
 use super::HostServices;
 use super::check_service::CheckMessage;

@@ -37,9 +37,15 @@ impl ChunkFilter {
 }
 
 fn parse_size(line: &[u8]) -> Option<usize> {
-    let digits =
-        line.split(|byte| *byte == b';').next().filter(|_| line.len() <= LINE_BYTES_MAX)?;
-    usize::from_str_radix(str::from_utf8(digits.trim_ascii_end()).ok()?, 16).ok()
+    if line.len() > LINE_BYTES_MAX {
+        return None;
+    }
+    let whole_line = [line.trim_ascii_end(), b"\r\n"].concat();
+    let httparse::Status::Complete((_, size)) = httparse::parse_chunk_size(&whole_line).ok()?
+    else {
+        return None;
+    };
+    usize::try_from(size).ok().filter(|_| line.first().is_some_and(u8::is_ascii_hexdigit))
 }
 
 /// As in Go.

@@ -415,9 +415,17 @@ impl fmt::Debug for ForwardingTransport {
 /// Names the proxy in an error that would otherwise be taken for the server's.
 fn blame(proxy: &Uri, error: Error) -> Error {
     let place = format!("{}:{}", proxy.host().unwrap_or_default(), port_of(proxy));
-    Error::Io(io::Error::other(format!("proxy {place}: {}", error.into_io())))
+    Error::Io(io::Error::other(ProxyError { place, source: error.into_io() }))
 }
 
 const RESOLVE_EVERY_MS: u64 = 60_000;
 /// As many as ureq has room for.
 const ADDRESSES_MAX: usize = 16;
+
+/// A failure at the proxy, and not at the server behind it.
+#[derive(Debug, thiserror::Error)]
+#[error("proxy {place}: {source}")]
+struct ProxyError {
+    place: String,
+    source: io::Error,
+}

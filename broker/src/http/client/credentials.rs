@@ -79,7 +79,7 @@ pub(crate) fn login_in(url: &str) -> Option<String> {
     let (login, _) = url.split_once("://")?.1.split(['/', '?', '#']).next()?.rsplit_once('@')?;
     let colon = if login.contains(':') { "" } else { ":" };
     // A plus sign stands for a space only in a form, and has to survive in a password.
-    Some(basic(&(percent_decode(&login.replace('+', "%2B")).ok()? + colon)))
+    Some(basic(&(percent_decode(login).ok()? + colon)))
 }
 
 pub(crate) fn proxy_for(

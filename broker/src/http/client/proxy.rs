@@ -126,7 +126,7 @@ impl fmt::Debug for ProxyServer {
 impl ProxyLogin {
     fn parse(login: &str) -> Option<Self> {
         // A plus sign stands for a space only in a form.
-        let decode = |part: &str| percent_decode(&part.replace('+', "%2B")).ok();
+        let decode = |part: &str| percent_decode(part).ok();
         let (user, password) = login.split_once(':').unwrap_or((login, ""));
         Some(Self { user: decode(user)?, password: decode(password)? })
     }

@@ -32,9 +32,8 @@ pub(crate) fn for_http(
 }
 
 /// Adds what to do to the errors that a company's own certificates cause.
-pub(crate) fn with_advice(error: String) -> String {
-    let advice = certificate_advice(&error, "`tls_config.ca_file`");
-    error + &advice
+pub(crate) fn with_advice(error: &(dyn std::error::Error + 'static)) -> String {
+    format!("{error}{}", certificate_advice(error, "`tls_config.ca_file`"))
 }
 
 pub(crate) fn verifier(

@@ -30,11 +30,15 @@ pub(super) fn open_by_connect(
         head.extend(read_bytes::<1>(stream)?);
     }
 
-    let head = String::from_utf8_lossy(&head);
-    let line = head.lines().next().filter(|line| line.starts_with("HTTP/"));
-    match line.and_then(|line| line.split_once(' ')) {
-        Some((_, status)) if status.starts_with('2') => Ok(()),
-        Some((_, status)) => Err(io::Error::other(format!("CONNECT returned status {status}"))),
+    // The status line is parsed first, and nothing after it matters.
+    let mut response = httparse::Response::new(&mut []);
+    _ = response.parse(&head);
+    match response.code {
+        Some(200..300) => Ok(()),
+        Some(code) => Err(io::Error::other(format!(
+            "CONNECT returned status {code} {}",
+            response.reason.unwrap_or_default()
+        ))),
         None => Err(io::Error::other("the response to CONNECT is not HTTP")),
     }
 }

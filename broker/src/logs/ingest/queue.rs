@@ -34,7 +34,7 @@ pub(crate) struct LogJob {
 pub(crate) enum LogPayload {
     /// An encoded `LogBatch` in zstd, with the sender's identity and labels, and how wrong its clock is.
     AgentBatch { compressed: Bytes, host: HostId, labels: Arc<[LogLabel]>, clock_ahead_ns: i64 },
-    /// The same form from Redis, or from a broker of an older version that leaves. Its runs are stored as they are.
+    /// The same form from Redis. Its runs are stored as they are.
     Handover(Bytes),
     /// From a broker that leaves. The reply says only that it is queued; `done` gets a message when it is durable.
     Segment { segment: PortableSegment, done: SyncSender<()> },

@@ -9,7 +9,6 @@ use crate::logs::adoption::LogAdoption;
 use crate::logs::forwarded_push::decode_keys;
 use crate::logs::handover::{LogCapacity, StreamRetention};
 use crate::logs::{LogPayload, LogServices};
-use bytes::Bytes;
 use strobe_log_store::PortableSegment;
 use strobe_wire::message::ApiResponse;
 
@@ -42,13 +41,6 @@ pub(super) fn adopt(call: &ServiceCall<'_, LogServices>) -> Result<ApiResponse, 
 
     LogAdoption::new(call.services).adopt(segment).map_err(ServiceError::unavailable)?;
     Ok(response::bytes(200, []))
-}
-
-pub(super) fn receive(call: &ServiceCall<'_, LogServices>) -> Result<ApiResponse, ServiceError> {
-    check_room(call)?;
-    let payload = LogPayload::Handover(Bytes::copy_from_slice(&call.request.body));
-    let failure = failure_response(call.services.ingest.write(payload));
-    Ok(failure.unwrap_or_else(|| response::bytes(200, [])))
 }
 
 pub(super) fn inherit_keys(

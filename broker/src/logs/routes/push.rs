@@ -4,7 +4,8 @@ use super::push_body::{StoredPush, store};
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
 use crate::http::pushed_body::is_json;
-use crate::http::response::{self, JSON, text_with_status, written};
+use crate::http::response::no_content;
+use crate::http::response::{self, JSON, text_with_status};
 use crate::logs::LogServices;
 use serde_json::json;
 use strobe_formats::log_push::{loki, otlp};
@@ -50,7 +51,7 @@ fn store_otlp(call: &ServiceCall<'_, LogServices>) -> Result<StoredPush<()>, Api
 
 fn respond_as_loki(stored: Result<StoredPush<()>, ApiResponse>) -> ApiResponse {
     match stored {
-        Ok(StoredPush { rejection: None, .. }) => written(Ok(())),
+        Ok(StoredPush { rejection: None, .. }) => no_content(),
         Ok(StoredPush { rejection: Some(why), .. }) => text_with_status(400, &why),
         Err(response) => response,
     }

@@ -6,7 +6,8 @@
 use super::push_rights::violation;
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
-use crate::http::response::{text_with_status, written};
+use crate::http::response::no_content;
+use crate::http::response::text_with_status;
 use crate::logs::ingest::counts::LogIngestEvent;
 use crate::logs::{LogPayload, LogReply, LogServices};
 use crate::system::clock::wall_ns;
@@ -46,7 +47,7 @@ fn first_violation(scope: &LabelScope, runs: &[LogRun]) -> Option<String> {
 
 fn respond(reply: LogReply) -> ApiResponse {
     match reply {
-        LogReply::Stored => written(Ok(())),
+        LogReply::Stored => no_content(),
         LogReply::Retry(why) => text_with_status(503, &why),
         LogReply::Refused(why) => text_with_status(422, &why),
     }

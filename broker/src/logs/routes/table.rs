@@ -8,9 +8,7 @@ use crate::http::route_entry::RouteMethods::{Get, Post, Put};
 use crate::http::route_entry::RouteScope::{Filtered, Refused, Unaffected};
 use crate::http::route_entry::{RouteAudit, RouteEntry};
 use crate::logs::LogServices;
-use crate::logs::handover::{
-    CAPACITY_PATH, HANDOVER_PATH, INHERITED_KEYS_PATH, ROOM_PATH, SEGMENT_PATH,
-};
+use crate::logs::handover::{CAPACITY_PATH, INHERITED_KEYS_PATH, ROOM_PATH, SEGMENT_PATH};
 use crate::logs::routes::peer_push;
 use crate::logs::stream_owners::{PEER_PUSH_KEYS_PATH, PEER_PUSH_PATH};
 
@@ -111,9 +109,6 @@ fn storage_routes() -> Vec<RouteEntry<ServiceHandler<LogServices>>> {
             .body("application/octet-stream"),
         route(Post, INHERITED_KEYS_PATH, Peer, Refused, handover::inherit_keys)
             .summary("Remembers which entries were pushed lately to a broker that leaves.")
-            .body("application/octet-stream"),
-        route(Post, HANDOVER_PATH, Peer, Refused, handover::receive)
-            .summary("Stores a batch of the logs of a broker that leaves.")
             .body("application/octet-stream"),
     ]
 }

@@ -45,9 +45,6 @@ use strobe_wire::limits::{TIME_AHEAD_MAX_MS, TIME_BEHIND_MAX_MS};
 use strobe_wire::message::Hello;
 use strobe_wire::schema::Schema;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_ingest::*;
-
 /// A session's number, unique until the broker restarts.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct SessionId(pub u64);

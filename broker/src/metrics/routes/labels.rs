@@ -76,7 +76,7 @@ pub(crate) const VALUES_PARAMS: &[RouteParam] =
 pub(crate) fn values(call: &QueryCall<'_>) -> Result<ApiResponse, ApiError> {
     // In a path, unlike in a form, '+' does not stand for a space.
     let name =
-        percent_decode(&call.path_param.replace('+', "%2B")).map_err(ApiError::BadRequest)?;
+        percent_decode(call.path_param).map_err(|why| ApiError::BadRequest(why.to_string()))?;
     // Clients may also write a UTF-8 name in Prometheus's escaping, which begins with `U__`.
     let name = decode_name(&name).into_owned();
     if name.is_empty() {

@@ -6,7 +6,7 @@ use crate::http::param::RouteParam;
 use crate::http::query_error::ApiError;
 use crate::http::response;
 use crate::metrics::routes::store_handler::QueryCall;
-use strobe_promql::is_warning;
+use strobe_promql::RemarkKind;
 use strobe_wire::message::ApiResponse;
 
 /// The most series, names or values that an answer may have.
@@ -33,10 +33,9 @@ impl ResultLimit {
     ) -> Result<ApiResponse, ApiError> {
         let mut warnings = call.query.warnings();
         warnings.extend((self.count_max < found_count).then(|| TRUNCATED.to_owned()));
-        let mut notes = call.query.engine.notes();
-        warnings.extend(notes.extract_if(.., |note| is_warning(note)));
+        warnings.extend(call.query.engine.notes_of(&[RemarkKind::Warning]));
         body.warnings(&warnings);
-        body.infos(&notes);
+        body.infos(&call.query.engine.notes_of(&[RemarkKind::Info, RemarkKind::Approximation]));
         response::within_limit(body, call.query.limits)
     }
 }

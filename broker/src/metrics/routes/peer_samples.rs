@@ -5,7 +5,7 @@ use crate::http::error::ServiceError;
 use crate::http::response;
 use crate::metrics::MetricServices;
 use crate::metrics::query_service::QueryService;
-use crate::peers::PageQuestion;
+use crate::peers::question::SampleQuestion;
 use crate::system::clock::wall_ms;
 use strobe_promql::CallerHandle;
 use strobe_wire::message::ApiResponse;
@@ -23,36 +23,29 @@ pub(crate) fn answer(
     caller: &CallerHandle,
 ) -> ApiResponse {
     // Errors are bare text here, because the asking broker quotes them in its query's warnings.
-    let PageQuestion { wanted, labels, standing, end_search, knows_late_notice } =
-        match serde_json::from_slice(body) {
-            Ok(question) => question,
-            Err(why) => return response::bytes(400, why.to_string()),
-        };
-
-    if let Some(question) = end_search {
-        return match queries.local_store().answer_end_search(&question) {
-            Ok(answer) => response::bytes(200, answer),
-            Err(why) => response::bytes(400, why.to_string()),
-        };
-    }
-
-    if let Some(question) = standing {
-        // Such an answer has no room for a warning. After an empty one the asker fetches pages instead.
-        if own_gap.is_some() {
-            return response::bytes(200, []);
+    let (wanted, labels) = match SampleQuestion::decode(body) {
+        Ok(SampleQuestion::Page(wanted)) => (wanted, None),
+        Ok(SampleQuestion::Labels(wanted, labels)) => (wanted, Some(labels)),
+        Ok(SampleQuestion::EndSearch(question)) => {
+            return match queries.local_store().answer_end_search(&question) {
+                Ok(answer) => response::bytes(200, answer),
+                Err(why) => response::bytes(400, why.to_string()),
+            };
         }
-        let answer = queries.run(caller, |query| {
-            let deadline = query.deadline.within(STANDING_TURN_MS);
-            query.engine.answer_standing(&question, query.limits, deadline)
-        });
-        return response::bytes(200, answer);
-    }
+        // Such an answer has no room for a warning. After an empty one the asker fetches pages instead.
+        Ok(SampleQuestion::Standing(_)) if own_gap.is_some() => return response::bytes(200, []),
+        Ok(SampleQuestion::Standing(question)) => {
+            let answer = queries.run(caller, |query| {
+                let deadline = query.deadline.within(STANDING_TURN_MS);
+                query.engine.answer_standing(&question, query.limits, deadline)
+            });
+            return response::bytes(200, answer);
+        }
+        Err(why) => return response::bytes(400, why.to_string()),
+    };
 
     queries.local_store().note_wall_time(wall_ms());
     let store = queries.local_store().for_peer(wanted.shares);
-    if !knows_late_notice {
-        store.omit_late_notice();
-    }
     own_gap.into_iter().for_each(|warning| store.note(warning));
     let is_abandoned = &|| caller.has_left();
     let page = match &labels {

@@ -1,6 +1,7 @@
 //! Tasks that need a store with nothing uncommitted: a backup's snapshot, and handovers between brokers.
 
 use super::messages::HandoverCommand;
+use crate::metrics::write_error::WriteError;
 use crate::storage::registry::HostRegistry;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::SyncSender;
@@ -9,19 +10,19 @@ use strobe_store::StoreWriter;
 /// The tasks that wait for the next commit, each with the channel for its result.
 #[derive(Debug, Default)]
 pub(super) struct AdminTasks {
-    backups: Vec<(PathBuf, SyncSender<Result<(), String>>)>,
-    handovers: Vec<(HandoverCommand, SyncSender<Result<(), String>>)>,
+    backups: Vec<(PathBuf, SyncSender<Result<(), WriteError>>)>,
+    handovers: Vec<(HandoverCommand, SyncSender<Result<(), WriteError>>)>,
 }
 
 impl AdminTasks {
-    pub(super) fn push_backup(&mut self, to: PathBuf, reply: SyncSender<Result<(), String>>) {
+    pub(super) fn push_backup(&mut self, to: PathBuf, reply: SyncSender<Result<(), WriteError>>) {
         self.backups.push((to, reply));
     }
 
     pub(super) fn push_handover(
         &mut self,
         handover: HandoverCommand,
-        reply: SyncSender<Result<(), String>>,
+        reply: SyncSender<Result<(), WriteError>>,
     ) {
         self.handovers.push((handover, reply));
     }
@@ -38,7 +39,7 @@ impl AdminTasks {
         commit_failed: bool,
         now_ms: i64,
     ) {
-        let refusal = || Err("the store is rejecting writes".to_owned());
+        let refusal = || Err(WriteError::Rejecting);
 
         for (to, reply) in std::mem::take(&mut self.backups) {
             let result =
@@ -61,21 +62,21 @@ fn snapshot(
     registry: &HostRegistry,
     to: &Path,
     now_ms: i64,
-) -> Result<(), String> {
+) -> Result<(), WriteError> {
     // After a commit, the saved windows claim no frame that is missing from the log's closed files.
-    store.link_to(&to.join("store"), now_ms).map_err(|why| why.to_string())?;
-    registry.copy_to(&to.join("registry.redb")).map_err(|why| why.to_string())
+    store.link_to(&to.join("store"), now_ms)?;
+    registry.copy_to(&to.join("registry.redb")).map_err(WriteError::from)
 }
 
 fn hand_over(
     store: &mut StoreWriter,
     handover: HandoverCommand,
     now_ms: i64,
-) -> Result<(), String> {
+) -> Result<(), WriteError> {
     // After a commit, every accepted row is in the head in memory, from where it is sealed.
     let result = match handover {
         HandoverCommand::Complete => store.complete(now_ms),
         HandoverCommand::Adopt(broker, whole_from) => store.adopt(broker, whole_from, now_ms),
     };
-    result.map_err(|why| why.to_string())
+    result.map_err(WriteError::from)
 }

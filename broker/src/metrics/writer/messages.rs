@@ -1,5 +1,6 @@
 //! The commands that the writer takes, and the events that it reports.
 
+use crate::metrics::write_error::WriteError;
 use crate::settings::durability::Durability;
 use crate::storage::registry::BootRecord;
 use bytes::Bytes;
@@ -28,9 +29,9 @@ pub enum WriteCommand {
     /// Save the sequence windows of the batches that were submitted before this.
     Windows(WindowCheckpoint),
     /// Hard-link the store's files into this folder and copy the registry there, for a backup.
-    Link(PathBuf, SyncSender<Result<(), String>>),
+    Link(PathBuf, SyncSender<Result<(), WriteError>>),
     /// Do this broker's part in moving stored data from one broker to another.
-    Handover(HandoverCommand, SyncSender<Result<(), String>>),
+    Handover(HandoverCommand, SyncSender<Result<(), WriteError>>),
     /// Write everything that is pending, then finish.
     Stop,
 }

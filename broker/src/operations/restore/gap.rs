@@ -1,6 +1,5 @@
 //! The time between a backup and its restore, of which the restored broker may lack everything.
 
-use crate::http::time::moment;
 use crate::operations::backup::{GAPS_FILE, RestoreRecord};
 use crate::operations::expiry_guard::{load, save};
 use crate::parts::BrokerParts;
@@ -11,7 +10,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Mutex;
 use strobe_log_store::LogStore;
-use strobe_store::{DataGap, GAP_NOTICE, Store, TimeRange};
+use strobe_store::{Note, Store, TimeRange};
 
 /// Has queries of that time say so, until the operator gives it up.
 #[derive(Debug)]
@@ -60,7 +59,8 @@ impl RestoreGap {
     /// Returns a sentence for the operator, for some time after the last restore.
     pub(crate) fn describe(&self, now_ms: i64) -> Option<String> {
         let last = lock(&self.spans).last().copied();
-        last.filter(|span| now_ms - span.end_ms < REPORTED_MS).map(describe)
+        last.filter(|span| now_ms - span.end_ms < REPORTED_MS)
+            .map(|span| Note::RestoreGap(span).to_string())
     }
 
     /// Ends the warnings. Returns whether there were any.
@@ -74,15 +74,10 @@ impl RestoreGap {
     }
 
     fn set(&self, spans: Vec<TimeRange>) {
-        let gaps = Vec::from_iter(spans.iter().map(|&span| DataGap { span, text: describe(span) }));
-        self.store.set_gaps(gaps.clone());
-        self.logs.set_gaps(gaps);
+        self.store.set_gaps(spans.clone());
+        self.logs.set_gaps(spans.clone());
         *lock(&self.spans) = spans;
     }
-}
-
-fn describe(span: TimeRange) -> String {
-    format!("data from {} to {} {GAP_NOTICE}", moment(span.start_ms), moment(span.end_ms))
 }
 
 const REPORTED_MS: i64 = 30 * 86_400_000;

@@ -9,7 +9,7 @@ use crate::http::error::ServiceError;
 use crate::http::response;
 use crate::operations::OperationServices;
 use crate::peers::encode_hosts;
-use strobe_wire::message::{ApiResponse, is_previous};
+use strobe_wire::message::ApiResponse;
 
 /// What a broker tells another that probes it.
 #[derive(serde::Serialize, schemars::JsonSchema)]
@@ -43,9 +43,6 @@ pub(crate) fn versions(
 pub(crate) fn probe(
     call: &ServiceCall<'_, OperationServices>,
 ) -> Result<Json<ProbeAnswer>, ServiceError> {
-    if is_previous() {
-        return Err(ServiceError::not_found("the previous release has no alerting"));
-    }
     let alerting = call.services.alert_peers.own_answer();
     Ok(Json(ProbeAnswer { features: FeatureReport::own(), alerting }))
 }

@@ -250,8 +250,10 @@ impl DrainLoop {
         }
 
         let offer = TakeoverOffer { broker: report.me, is_chosen: false };
-        let TakeoverCapacity { announced, .. } =
-            self.peers.ask_json(successor, peers::OFFER_PATH, &offer)?;
+        let TakeoverCapacity { announced, .. } = self
+            .peers
+            .ask_json(successor, peers::OFFER_PATH, &offer)
+            .map_err(|why| why.to_string())?;
         match announced {
             Some(announced) if !announced.names_adopted => {
                 Err(format!("waiting for broker {successor} to record the takeover in Redis"))
@@ -328,13 +330,13 @@ impl DrainLoop {
         // to end at the same broker.
         self.check_redis(report)?;
         let to = self.offer_segments(report)?;
-        self.writes.hand_over(HandoverCommand::Complete)?;
+        self.writes.hand_over(HandoverCommand::Complete).map_err(|why| why.to_string())?;
         self.check_redis(report)?;
         if self.offer_segments(report)? != to {
             return Err("waiting for another broker to take over its data".to_owned());
         }
 
-        let whole_from = Some(self.store.whole_from());
+        let whole_from = self.store.whole_from();
         self.store.announce_handover();
         self.request_adoption(to, AdoptionRequest { broker: report.me, whole_from })?;
         // Queries add up the rollups of all brokers, so these would count twice if they stayed visible here.
@@ -355,7 +357,8 @@ impl DrainLoop {
 
         // The successor fetches on its own thread. Repeating the offer keeps it going, and shows its progress.
         let offer = TakeoverOffer { broker: report.me, is_chosen: true };
-        let TakeoverCapacity { held, .. } = self.peers.ask_json(to, peers::OFFER_PATH, &offer)?;
+        let TakeoverCapacity { held, .. } =
+            self.peers.ask_json(to, peers::OFFER_PATH, &offer).map_err(|why| why.to_string())?;
         match listings.iter().filter(|listing| !held.contains(&listing.id)).count() {
             0 => Ok(to),
             left => Err(format!("copying its data to broker {to}: {left} segments are left")),
@@ -373,29 +376,20 @@ impl DrainLoop {
         // The member that holds most already wins, which keeps an earlier choice. Otherwise most room wins.
         let (mut best, mut room_bytes_max, mut with_redis) = (None, 0, None);
         let mut keeps_less = None;
-        for &MemberReport { id, ref address, .. } in staying_members(report) {
+        for &MemberReport { id, .. } in staying_members(report) {
             let capacity = self.peers.ask_json(id, peers::OFFER_PATH, &offer);
-            let Ok(TakeoverCapacity { room_bytes, has_redis, announced, held, retentions_ms }) =
-                capacity
+            let Ok(TakeoverCapacity { room_bytes, has_redis, held, retentions_ms, .. }) = capacity
             else {
                 continue;
             };
             let own_ms = self.takeover.retentions_ms();
-            if !listings.is_empty()
-                && retentions_ms.iter().flatten().zip(own_ms).any(|(ms, own)| *ms < own)
-            {
+            if !listings.is_empty() && retentions_ms.iter().zip(own_ms).any(|(ms, own)| *ms < own) {
                 keeps_less = Some(id);
                 continue;
             }
             if has_redis && !self.redis.is_attached() {
                 with_redis = Some(id);
                 continue;
-            }
-            if has_redis && announced.is_none() && !listings.is_empty() {
-                return Err(format!(
-                    "broker {id} ({address}) runs an older version, which would count this broker's rollups \
-                     twice: upgrade it"
-                ));
             }
 
             let fetched = listings.iter().filter(|listing| held.contains(&listing.id));

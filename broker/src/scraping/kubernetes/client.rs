@@ -65,8 +65,10 @@ impl ApiClient {
             deadline: monotonic() + timeout,
             limit: BodyLimit::of(0),
         };
-        let response =
-            self.client.open(&request, &mut self.connection).map_err(KubeError::Failed)?;
+        let response = self
+            .client
+            .open(&request, &mut self.connection)
+            .map_err(|why| KubeError::Failed(why.to_string()))?;
         let status = response.status();
         let body = response.into_body().into_reader();
         if status == 200 {

@@ -173,7 +173,9 @@ impl PodStates {
             let output = query.engine.instant(expression, wall_ms(), query.limits, deadline);
             let answer = QueryAnswer::from_output(output.map_err(|why| why.to_string())?)?;
             Ok(QueryAnswer {
-                partial_reason: query.engine.store().warnings().into_iter().next(),
+                partial_reason: strobe_rules::rule_state::PartialReason::of(
+                    query.engine.store().warnings(),
+                ),
                 ..answer
             })
         })

@@ -48,9 +48,9 @@ impl AwsAccount {
         if let Some(keys) = &self.configured {
             return Ok(keys.clone());
         }
-        let found = self.found.current(now).map_err(|why| match why.to_string() {
-            text if text.contains("no S3 credentials") => NO_KEYS.to_owned(),
-            text => text,
+        let found = self.found.current(now).map_err(|why| match why {
+            strobe_bucket::BucketError::NoCredentials => NO_KEYS.to_owned(),
+            other => other.to_string(),
         })?;
         Ok(AwsKeys {
             access_key: found.key().to_owned(),

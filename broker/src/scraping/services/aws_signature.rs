@@ -1,7 +1,7 @@
 //! AWS Signature Version 4, for a form that is posted.
 
+use data_encoding::HEXLOWER;
 use ring::{digest, hmac};
-use std::fmt::Write;
 use ureq::http::Uri;
 
 #[derive(Clone)]
@@ -49,7 +49,7 @@ impl AwsKeys {
             "{ALGORITHM} Credential={}/{}, SignedHeaders={names}, Signature={}",
             self.access_key,
             scope.join("/"),
-            hex(&signature)
+            HEXLOWER.encode(&signature)
         );
         headers.push(["authorization", &authorization]);
         headers.into_iter().map(|pair| pair.map(str::to_owned)).collect()
@@ -57,14 +57,7 @@ impl AwsKeys {
 }
 
 fn sha256(text: &str) -> String {
-    hex(digest::digest(&digest::SHA256, text.as_bytes()).as_ref())
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("a string takes any text");
-        text
-    })
+    HEXLOWER.encode(digest::digest(&digest::SHA256, text.as_bytes()).as_ref())
 }
 
 const ALGORITHM: &str = "AWS4-HMAC-SHA256";

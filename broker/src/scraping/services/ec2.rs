@@ -4,7 +4,7 @@ use super::aws_account::{AwsAccount, service_url};
 use super::aws_signature::{AwsKeys, AwsService};
 use super::{REQUEST_TIMEOUT, RESPONSE_BYTES_MAX};
 use crate::http::client::parse_url;
-use crate::scraping::client::{BodyLimit, ConfiguredClient, OutgoingRequest, explain};
+use crate::scraping::client::{BodyLimit, ConfiguredClient, OutgoingRequest};
 use crate::system::clock::{elapsed_ms, monotonic, wall_ms};
 use jiff::Timestamp;
 use std::time::Instant;
@@ -42,7 +42,8 @@ pub(super) fn instances(
         url if url.contains("://") => url.to_owned(),
         host => format!("https://{host}"),
     };
-    let service = AwsService { name: "ec2", region, uri: parse_url(&url)? };
+    let service =
+        AwsService { name: "ec2", region, uri: parse_url(&url).map_err(|why| why.to_string())? };
     let post = |form: &str| post(client, &service, &keys, form);
 
     // As in Prometheus, an account without the right to list zones only lacks one label.
@@ -79,8 +80,11 @@ impl Ec2Session {
         ];
         pairs.retain(|(_, value)| !value.is_empty());
         let region = &self.account.region;
-        let service =
-            AwsService { name: "sts", region, uri: parse_url(&service_url("sts", region))? };
+        let service = AwsService {
+            name: "sts",
+            region,
+            uri: parse_url(&service_url("sts", region)).map_err(|why| why.to_string())?,
+        };
         let response = post(client, &service, &own_keys, &encode_pairs(&pairs))
             .map_err(|why| format!("cannot assume the role: {why}"))?;
 
@@ -109,9 +113,11 @@ fn post(
         deadline: monotonic() + REQUEST_TIMEOUT,
         limit: BodyLimit::of(RESPONSE_BYTES_MAX),
     };
-    let mut response = client.open(&request, &mut None)?;
+    let mut response = client.open(&request, &mut None).map_err(|why| why.to_string())?;
     let body = response.body_mut().with_config().limit(RESPONSE_BYTES_MAX as u64).read_to_vec();
-    let document = XmlElement::parse(&body.map_err(explain)?);
+    let document = XmlElement::parse(
+        &body.map_err(|why| crate::http::client::RequestError::from(why).to_string())?,
+    );
     if response.status() == 200 {
         return document;
     }

@@ -5,6 +5,7 @@ mod aws_signature;
 mod ec2;
 
 use super::client::{BodyLimit, ConfiguredClient, KeptConnection, OutgoingRequest};
+use crate::http::client::RequestError;
 use crate::system::clock::monotonic;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -70,7 +71,10 @@ impl ServiceClient {
             headers: &[],
             connection: None,
         };
-        docker.targets(&api.get(&docker.containers_path())?, &api.get(NETWORKS_PATH)?)
+        docker.targets(
+            &api.get(&docker.containers_path()).map_err(|why| why.to_string())?,
+            &api.get(NETWORKS_PATH).map_err(|why| why.to_string())?,
+        )
     }
 
     fn services(&mut self, configured: &ConsulDiscovery) -> Result<FoundParts, String> {
@@ -90,7 +94,7 @@ impl ServiceClient {
         };
 
         if consul.datacenter.is_empty() && self.datacenter.is_none() {
-            let agent = api.get(AGENT_PATH)?;
+            let agent = api.get(AGENT_PATH).map_err(|why| why.to_string())?;
             let name =
                 agent["Config"]["Datacenter"].as_str().ok_or("the agent names no datacenter")?;
             self.datacenter = Some(name.to_owned());
@@ -100,20 +104,23 @@ impl ServiceClient {
         let mut parts = FoundParts::new();
         let mut failure: Option<String> = None;
         let mut failures_in_a_row = 0;
-        for service in consul.service_names(|path| api.get(path))? {
+        for service in consul.service_names(|path| api.get(path).map_err(|why| why.to_string()))? {
             // A server that hangs would take its timeout for each of a thousand services.
             let found = match failure.clone().filter(|_| failures_in_a_row >= FAILURES_IN_A_ROW_MAX)
             {
                 Some(why) => Err(why),
-                None => (api.get(&consul.instances_path(&service)))
-                    .and_then(|entries| consul.targets(&service, datacenter, &entries))
-                    .map_err(|why| {
-                        format!("Consul at {}, service {service:.100?}: {why}", consul.server)
-                    }),
+                None => {
+                    let answer = api.get(&consul.instances_path(&service));
+                    let has_answered = matches!(answer, Ok(_) | Err(RequestError::Status(_)));
+                    failures_in_a_row = if has_answered { 0 } else { failures_in_a_row + 1 };
+                    (answer.map_err(|why| why.to_string()))
+                        .and_then(|entries| consul.targets(&service, datacenter, &entries))
+                        .map_err(|why| {
+                            format!("Consul at {}, service {service:.100?}: {why}", consul.server)
+                        })
+                }
             };
             failure = found.as_ref().err().cloned();
-            let has_answered = failure.as_ref().is_none_or(|why| why.contains("HTTP status"));
-            failures_in_a_row = if has_answered { 0 } else { failures_in_a_row + 1 };
             parts.insert(format!("service {service}"), found);
         }
         Ok(parts)
@@ -121,7 +128,7 @@ impl ServiceClient {
 }
 
 impl JsonApi<'_> {
-    fn get(&mut self, path: &str) -> Result<Value, String> {
+    fn get(&mut self, path: &str) -> Result<Value, RequestError> {
         let request = OutgoingRequest {
             url: &[self.server.url.reveal(), path].concat(),
             headers: self.headers,
@@ -130,7 +137,7 @@ impl JsonApi<'_> {
             limit: BodyLimit::of(RESPONSE_BYTES_MAX),
         };
         let response = self.client.send(&request, &mut self.connection)?;
-        serde_json::from_slice(&response.body.bytes).map_err(|_| "the response is not JSON".into())
+        serde_json::from_slice(&response.body.bytes).map_err(|_| RequestError::NotJson)
     }
 }
 

@@ -130,7 +130,7 @@ impl RequestPools {
             IncomingRequest::Api(stream, request, _) if dashboard::is_own_path(&request.path) => {
                 let response = match sessions.check_dashboard(*stream) {
                     Ok(()) => dashboard::answer(&self.services, request),
-                    Err(why) => response::error(403, "forbidden", &why),
+                    Err(why) => response::error(403, "forbidden", &why.to_string()),
                 };
                 return sessions.answer(*stream, response);
             }

@@ -1,10 +1,11 @@
 //! Dispatches to and from the thread that decides on admissions.
 
 use super::SessionServer;
+use crate::cluster::released_join;
 use crate::hosts::admission::{AdmissionOrder, AdmissionRequest, is_live};
 use crate::http::error::ServiceError;
 use crate::sessions::admissions::AdmissionQueues;
-use crate::sessions::agreements::JoiningBroker;
+use crate::sessions::error::SessionError;
 use crate::sessions::stream::StreamAddress;
 use crate::storage::registry::instance_of;
 use crate::system::threads::lock;
@@ -21,12 +22,12 @@ impl SessionServer {
         &self,
         address: StreamAddress,
         request: AdmissionRequest,
-    ) -> Result<(), String> {
+    ) -> Result<(), SessionError> {
         let is_hello = matches!(request, AdmissionRequest::Hello(_));
         let queue =
             self.admissions.as_ref().map(|it| if is_hello { &it.hellos } else { &it.requests });
         let sent = queue.and_then(|it| it.try_send((address, request)).ok());
-        sent.ok_or_else(|| "too many enrolments are pending; try again later".to_owned())
+        sent.ok_or(SessionError::EnrolmentsPending)
     }
 
     /// Returns the hello as its host's grant has it, or `None` if it has to be vetted first. It is then routed again.
@@ -35,7 +36,7 @@ impl SessionServer {
         address: StreamAddress,
         mut hello: Hello,
         now_ms: i64,
-    ) -> Result<Option<Hello>, String> {
+    ) -> Result<Option<Hello>, SessionError> {
         let grants = self.registry.grants();
         let is_vetted =
             self.connections.stream(address)?.vetted_instance.as_deref() == Some(&hello.instance);
@@ -62,7 +63,7 @@ impl SessionServer {
             if self.connections.stream(address).is_ok()
                 && let Err(why) = self.on_admission(address, answer, now, now_ms)
             {
-                self.on_bad_message(address, &why, now);
+                self.on_bad_message(address, &why.to_string(), now);
             }
         }
     }
@@ -97,7 +98,7 @@ impl SessionServer {
         answer: Result<AdmissionOrder, ServiceError>,
         now: Instant,
         now_ms: i64,
-    ) -> Result<(), String> {
+    ) -> Result<(), SessionError> {
         let message = match answer {
             Ok(AdmissionOrder::Welcome(hello)) => {
                 self.connections.stream_mut(address)?.vetted_instance =
@@ -105,16 +106,22 @@ impl SessionServer {
                 return self.route_hello(address, hello, now, now_ms);
             }
             Ok(AdmissionOrder::Sign(request)) => self.enrolment.grant(&request, now_ms),
-            Ok(AdmissionOrder::Redeem { secret, address: broker_address, disk }) => {
-                let cluster = self.cluster.as_mut().ok_or("this broker is not in a cluster")?;
-                let broker = JoiningBroker { address: broker_address, disk };
+            Ok(AdmissionOrder::Redeem { secret, broker }) => {
+                let cluster = self.cluster.as_mut().ok_or(SessionError::NotClustered)?;
                 return self.agreements.join(cluster, address, &secret, broker, now_ms);
             }
             Ok(AdmissionOrder::Joined(id)) => {
-                self.cluster.as_ref().ok_or("this broker is not in a cluster")?.joined_message(id)
+                self.cluster.as_ref().ok_or(SessionError::NotClustered)?.joined_message(id)
             }
-            Ok(AdmissionOrder::Terms(terms)) => ControlMessage::Refused { why: terms.to_refusal() },
-            Err(why) if why.is_temporary() => return Err(why.message),
+            Ok(AdmissionOrder::Terms(terms)) => {
+                let answer = terms.to_message();
+                if self.link.knows_join(address.conn) {
+                    answer
+                } else {
+                    released_join::write_answer(answer)
+                }
+            }
+            Err(why) if why.is_temporary() => return Err(why.into()),
             Err(why) => {
                 log::warn!(
                     "enrolment from {} rejected: {why}",

@@ -5,6 +5,7 @@ use super::SessionServer;
 use crate::cluster::run::ClusterLinkParts;
 use crate::cluster::{PeerMessage, PlaneCommand, PlaneEvent, ShardMap};
 use crate::sessions::cluster_link::ClusterLink;
+use crate::sessions::error::SessionError;
 use crate::sessions::fallback::{
     LiveHost, REPORT_PATH, REPORTED_HOSTS_MAX, encode_report, searching_hosts,
 };
@@ -104,7 +105,7 @@ impl SessionServer {
         hello: Hello,
         now: Instant,
         now_ms: i64,
-    ) -> Result<(), String> {
+    ) -> Result<(), SessionError> {
         let silent_broker = &self.connections.stream(address)?.resume.silent_broker;
         let Some(cluster) = &mut self.cluster else {
             let Some(hello) = self.vetted(address, hello, now_ms)? else { return Ok(()) };
@@ -159,9 +160,10 @@ impl SessionServer {
             self.router.dismiss_settled(&self.agents, &self.pipeline, &self.pending_acks, now);
 
         for AgentDismissal { address, owner } in waited.into_iter().chain(settled) {
-            let redirect = owner.map(|owner| self.router.redirect(owner)).map_err(String::from);
+            let redirect =
+                owner.map(|owner| self.router.redirect(owner)).map_err(SessionError::from);
             if let Err(why) = redirect.and_then(|redirect| self.send(address, &redirect)) {
-                self.disconnect(address.conn, &why, now);
+                self.disconnect(address.conn, &why.to_string(), now);
             }
         }
     }
@@ -249,7 +251,7 @@ impl SessionServer {
             match self.route_hello(address, waiting.hello, now, now_ms) {
                 // A hello that still waits keeps its deadline, or a series of maps could hold it for ever.
                 Ok(()) => self.router.set_deadline(address, waiting.deadline),
-                Err(why) => self.disconnect(address.conn, &why, now),
+                Err(why) => self.disconnect(address.conn, &why.to_string(), now),
             }
         }
 

@@ -9,6 +9,7 @@
 //! | elsewhere | is served, but cannot vouch for anybody or have anything signed | is disconnected |
 
 use super::SessionServer;
+use crate::sessions::error::SessionError;
 use crate::sessions::stream::StreamAddress;
 use std::net::IpAddr;
 use std::time::Instant;
@@ -46,7 +47,7 @@ impl SessionServer {
     }
 
     /// Returns why the dashboard on this stream is not trusted, unless it is.
-    pub(crate) fn check_dashboard(&self, address: StreamAddress) -> Result<(), String> {
+    pub(crate) fn check_dashboard(&self, address: StreamAddress) -> Result<(), SessionError> {
         self.check_source(self.connections.connection(address.conn)?.source)
     }
 
@@ -57,18 +58,15 @@ impl SessionServer {
             && let Err(why) = self.check_source(connection.source)
         {
             log::warn!("rejected a dashboard: {why}");
-            self.disconnect(conn, &why, now);
+            self.disconnect(conn, &why.to_string(), now);
         }
     }
 
-    fn check_source(&self, source: Option<IpAddr>) -> Result<(), String> {
+    fn check_source(&self, source: Option<IpAddr>) -> Result<(), SessionError> {
         let source = source.ok_or("the dashboard's address is unknown")?.to_canonical();
         if self.dashboards.networks.contains(source) {
             return Ok(());
         }
-        Err(format!(
-            "sign-in requires a dashboard that the brokers trust: add {source} to \
-             broker.trusted_dashboards and restart the brokers"
-        ))
+        Err(SessionError::UntrustedDashboard(source))
     }
 }

@@ -5,6 +5,7 @@
 
 use super::SessionServer;
 use crate::logs::LogReply;
+use crate::sessions::error::SessionError;
 use crate::sessions::log_sessions::{LogTicket, ReceivedLogBatch, UNANSWERED_MAX};
 use crate::sessions::stream::{StreamAddress, StreamRole};
 use std::time::{Duration, Instant};
@@ -15,13 +16,11 @@ use strobe_wire::message::{ApiRequest, ControlMessage, MessageReader, UndecodedM
 impl SessionServer {
     /// Offers the log batches that have arrived to `try_submit`, until it returns false. Each that it takes has to be
     /// answered with [`Self::on_log_reply`].
-    #[doc(hidden)]
     pub fn submit_logs(&mut self, try_submit: &mut dyn FnMut(&ReceivedLogBatch) -> bool) {
         self.logs.submit(try_submit);
     }
 
     /// Answers a log batch, as soon as those before it on its stream are answered.
-    #[doc(hidden)]
     pub fn on_log_reply(&mut self, ticket: LogTicket, reply: LogReply) {
         self.logs.on_reply(ticket, reply);
         while let Some(response) = self.logs.poll_response(ticket.address) {
@@ -35,11 +34,11 @@ impl SessionServer {
         address: StreamAddress,
         request: &ApiRequest,
         now: Instant,
-    ) -> Result<(), String> {
+    ) -> Result<(), SessionError> {
         if request.path != STREAM_PATH {
-            return Err("this broker does not support the agent's request; upgrade it".to_owned());
+            return Err(SessionError::UnknownRequest);
         }
-        let host = self.connections.subject(address.conn).ok_or("no certificate")?.host;
+        let host = self.connections.subject(address.conn).ok_or(SessionError::NoCertificate)?.host;
         let info = self.registry.host(host).filter(|info| info.connected);
         let Some(info) = info.filter(|_| !self.router.belongs_elsewhere(host)) else {
             // This is usual after a restart, so it is not logged.
@@ -49,7 +48,7 @@ impl SessionServer {
 
         let stream = self.connections.stream_mut(address)?;
         if !matches!(stream.role, StreamRole::Unassigned) {
-            return Err("one stream was opened for two purposes".to_owned());
+            return Err(SessionError::StreamReused);
         }
         stream.role = StreamRole::Logs;
         stream.reader = MessageReader::up_to(COMPRESSED_BYTES_MAX);
@@ -68,7 +67,7 @@ impl SessionServer {
             && let Some(address) = self.logs.next_readable()
         {
             let bytes = self.read_log_stream(address, now, now_s).unwrap_or_else(|why| {
-                self.on_bad_message(address, &why, now);
+                self.on_bad_message(address, &why.to_string(), now);
                 RECV_BYTES
             });
             budget = budget.saturating_sub(bytes.max(READ_COST_BYTES));
@@ -89,25 +88,27 @@ impl SessionServer {
         address: StreamAddress,
         now: Instant,
         now_s: u64,
-    ) -> Result<usize, String> {
+    ) -> Result<usize, SessionError> {
         let Some(session) = self.logs.session_mut(address) else { return Ok(0) };
         let host = session.host;
         session.refresh_labels(now, || Some(self.registry.host(host)?.hello));
 
         // The certificate is renewed on the metric connection, and the agent then dials again.
         if self.connections.connection(address.conn)?.expires_s < now_s {
-            return Err(DistrustReason::Expired.to_string());
+            return Err(DistrustReason::Expired.into());
         }
         let stream = self.connections.stream_mut(address)?;
         if stream.send_queue.len() > UNANSWERED_MAX {
-            return Err("the agent does not read the replies to its log batches".to_owned());
+            return Err(SessionError::Protocol(
+                "the agent does not read the replies to its log batches",
+            ));
         }
 
         let received = self.link.recv(address.conn, address.stream, &mut stream.reader);
         let mut bytes = 0;
-        while let Some(message) = stream.reader.pull_undecoded().map_err(|why| why.to_string())? {
+        while let Some(message) = stream.reader.pull_undecoded()? {
             let UndecodedMessage::Frame(batch) = message else {
-                return Err("a log stream carries only batches".to_owned());
+                return Err(SessionError::Protocol("a log stream carries only batches"));
             };
             bytes += batch.len();
             self.logs.on_batch(address, batch, &self.agents.wrong_clocks)?;

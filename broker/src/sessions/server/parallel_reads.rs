@@ -100,10 +100,10 @@ impl SessionServer {
             accepted = accepted
                 .and_then(|()| self.agents.on_frame(&mut self.pipeline, stream, frame, now_ms));
         }
-        match accepted.and_then(|()| is_drained.map_err(|why| why.to_string())) {
+        match accepted.and_then(|()| Ok(is_drained?)) {
             Ok(true) => {}
             Ok(false) => self.connections.mark_readable(address),
-            Err(why) => self.on_bad_message(address, &why, now),
+            Err(why) => self.on_bad_message(address, &why.to_string(), now),
         }
     }
 }

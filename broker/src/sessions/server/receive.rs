@@ -8,13 +8,14 @@
 //! An error from a handler closes the connection, and its text is the reason that the other end sees.
 
 use super::{IncomingRequest, SessionServer};
-use crate::cluster::join_version::is_older_broker;
+use crate::cluster::join_request::JoiningBroker;
+use crate::cluster::released_join;
 use crate::cluster::secret::is_reusable;
 use crate::hosts::admission::AdmissionRequest;
 use crate::hosts::certificates::{EnrolmentRequest, seconds};
 use crate::http::response;
 use crate::metrics::ingest::HostClock;
-use crate::sessions::agreements::JoiningBroker;
+use crate::sessions::error::SessionError;
 use crate::sessions::fallback::{REPORT_PATH, decode_report};
 use crate::sessions::stream::{StreamAddress, StreamEnd, StreamRole, StreamState};
 use crate::storage::remote_config::RunningConfig;
@@ -122,10 +123,10 @@ impl SessionServer {
                     self.on_control(address, &body, now, now_ms, on_request)
                 }
                 Ok(None) => break,
-                Err(why) => Err(why.to_string()),
+                Err(why) => Err(why.into()),
             };
             if let Err(why) = handled {
-                return self.on_bad_message(address, &why, now);
+                return self.on_bad_message(address, &why.to_string(), now);
             }
         }
 
@@ -144,7 +145,7 @@ impl SessionServer {
         bytes: Bytes,
         now: Instant,
         now_ms: i64,
-    ) -> Result<(), String> {
+    ) -> Result<(), SessionError> {
         let connection = self.connections.connection(address.conn)?;
         let stream = self.connections.stream(address)?;
         if connection.alpn != Alpn::Peer {
@@ -167,7 +168,7 @@ impl SessionServer {
         let from = from
             .filter(|&id| id != 0)
             .ok_or("this broker's certificate does not identify a cluster member")?;
-        let cluster = self.cluster.as_mut().ok_or("this broker is not in a cluster")?;
+        let cluster = self.cluster.as_mut().ok_or(SessionError::NotClustered)?;
         cluster.on_plane_bytes(&mut self.link, address, from, bytes, now);
         Ok(())
     }
@@ -179,7 +180,7 @@ impl SessionServer {
         now: Instant,
         now_ms: i64,
         on_request: &mut dyn FnMut(IncomingRequest),
-    ) -> Result<(), String> {
+    ) -> Result<(), SessionError> {
         let now_s = seconds(now_ms);
         let connection = self.connections.connection(address.conn)?;
         let alpn = connection.alpn;
@@ -193,7 +194,7 @@ impl SessionServer {
             let session = self.connections.stream(address)?.session()?;
             return self.agents.on_checked_schema(&mut self.pipeline, session, schema);
         }
-        let message = decode(body).map_err(|why| why.to_string())?;
+        let message = decode(body)?;
 
         // These two begin a long-lived stream, on which the client is asked to renew its certificate.
         let is_long_lived = matches!(
@@ -224,7 +225,7 @@ impl SessionServer {
                 self.answer(address, response::error(503, "unavailable", &why));
                 Ok(())
             }
-            (Alpn::Agent | Alpn::Viz, _) if is_expired => Err(DistrustReason::Expired.to_string()),
+            (Alpn::Agent | Alpn::Viz, _) if is_expired => Err(DistrustReason::Expired.into()),
 
             (Alpn::Agent, ControlMessage::Schema(schema)) => {
                 let session = self.connections.stream(address)?.session()?;
@@ -239,7 +240,9 @@ impl SessionServer {
                 Ok(())
             }
             (Alpn::Peer, message) => self.on_peer_message(address, message, on_request),
-            (Alpn::Enrol, message) => self.on_enrol_message(address, message, now_ms),
+            (Alpn::Enrol, message) => {
+                self.on_enrol_message(address, released_join::read_request(message), now_ms)
+            }
         }
     }
 
@@ -249,7 +252,7 @@ impl SessionServer {
         message: ControlMessage,
         now: Instant,
         now_ms: i64,
-    ) -> Result<(), String> {
+    ) -> Result<(), SessionError> {
         let stream = self.connections.stream_mut(address)?;
 
         match message {
@@ -267,8 +270,7 @@ impl SessionServer {
             }
 
             ControlMessage::Hello(hello) => self.route_hello(address, hello, now, now_ms)?,
-            // An agent that knows logs speaks version 3 or later.
-            ControlMessage::ApiRequest(request) if self.link.knows_clocks(address.conn) => {
+            ControlMessage::ApiRequest(request) => {
                 self.open_log_stream(address, &request, now)?;
             }
             ControlMessage::Replay => {
@@ -292,11 +294,12 @@ impl SessionServer {
                 self.registry.managed().tell(sender.host, report);
             }
             ControlMessage::Answer { id, good, text } => {
-                let host = self.connections.subject(address.conn).ok_or("no certificate")?.host;
+                let host =
+                    self.connections.subject(address.conn).ok_or(SessionError::NoCertificate)?.host;
                 let answer = if good { Ok(text) } else { Err(text) };
                 self.registry.managed().answer_from(host, id, answer);
             }
-            _ => return Err(MISPLACED.to_owned()),
+            _ => return Err(SessionError::Protocol(MISPLACED)),
         }
         Ok(())
     }
@@ -308,7 +311,7 @@ impl SessionServer {
         hello: &Hello,
         now: Instant,
         now_ms: i64,
-    ) -> Result<(), String> {
+    ) -> Result<(), SessionError> {
         let admitted =
             self.agents.admit(&mut self.link, &self.connections, address.conn, hello, now_ms)?;
         if let Some(conn) = admitted.displaced {
@@ -325,11 +328,6 @@ impl SessionServer {
         stream.class = class;
         self.agents.resume(admitted.session, &stream.resume, self.cluster.is_some());
 
-        // An agent of the older protocol will never report its configuration, so it is listed as unmanaged.
-        if !self.link.knows_fleet_config(address.conn) {
-            self.registry.managed().tell(HostId(hello.host), RunningConfig::default());
-        }
-
         let stored_seq = self.pending_acks.reportable_seq(class, admitted.stored_seq);
         let version = env!("CARGO_PKG_VERSION").to_owned();
         self.send(address, &ControlMessage::Welcome { stored_seq, version })
@@ -340,7 +338,7 @@ impl SessionServer {
         address: StreamAddress,
         message: ControlMessage,
         on_request: &mut dyn FnMut(IncomingRequest),
-    ) -> Result<(), String> {
+    ) -> Result<(), SessionError> {
         let stream = self.connections.stream_mut(address)?;
 
         match message {
@@ -349,7 +347,7 @@ impl SessionServer {
                 on_request(IncomingRequest::Api(address, request, stream.begin_request()?));
             }
             ControlMessage::Subscribe => self.feeds.add_dashboard(address, stream),
-            _ => return Err(MISPLACED.to_owned()),
+            _ => return Err(SessionError::Protocol(MISPLACED)),
         }
         Ok(())
     }
@@ -359,7 +357,7 @@ impl SessionServer {
         address: StreamAddress,
         message: ControlMessage,
         on_request: &mut dyn FnMut(IncomingRequest),
-    ) -> Result<(), String> {
+    ) -> Result<(), SessionError> {
         let stream = self.connections.stream_mut(address)?;
 
         match (message, &stream.role) {
@@ -378,7 +376,7 @@ impl SessionServer {
             (ControlMessage::Host(info), &StreamRole::PeerFeed { broker }) => {
                 self.feeds.on_peer_host(broker, info);
             }
-            _ => return Err("this message is not valid between brokers".to_owned()),
+            _ => return Err(SessionError::Protocol("this message is not valid between brokers")),
         }
         Ok(())
     }
@@ -388,7 +386,7 @@ impl SessionServer {
         address: StreamAddress,
         message: ControlMessage,
         now_ms: i64,
-    ) -> Result<(), String> {
+    ) -> Result<(), SessionError> {
         match message {
             ControlMessage::Enrol { secret, host, role, csr } => {
                 let request = EnrolmentRequest { secret, host: HostId(host), role, csr };
@@ -412,23 +410,30 @@ impl SessionServer {
                 let answer = self.enrolment.enrol(&mut self.link, address.conn, &request, now_ms);
                 self.send_last(address, &answer)
             }
-            ControlMessage::Join { secret, address: broker_address, disk } => {
+            ControlMessage::Join { secret, address: broker_address, disk, features } => {
                 let Some(cluster) = &mut self.cluster else {
-                    let why = NO_CLUSTER_TO_JOIN.to_owned();
-                    return self.send_last(address, &ControlMessage::Refused { why });
+                    return self.refuse_without_cluster(address);
                 };
-
-                if is_reusable(&secret) || is_older_broker(disk) {
-                    return self.request_admission(
-                        address,
-                        AdmissionRequest::Join { secret, address: broker_address, disk },
-                    );
+                let features = features.into_iter().collect();
+                let broker = JoiningBroker { address: broker_address, disk, features };
+                if is_reusable(&secret) || !broker.has_all_features() {
+                    return self
+                        .request_admission(address, AdmissionRequest::Join { secret, broker });
                 }
-                let broker = JoiningBroker { address: broker_address, disk };
                 self.agreements.join(cluster, address, &secret, broker, now_ms)
             }
-            _ => Err(MISPLACED.to_owned()),
+            ControlMessage::AskTerms { .. } if self.cluster.is_none() => {
+                self.refuse_without_cluster(address)
+            }
+            ControlMessage::AskTerms { secret } => {
+                self.request_admission(address, AdmissionRequest::Terms { secret })
+            }
+            _ => Err(SessionError::Protocol(MISPLACED)),
         }
+    }
+
+    fn refuse_without_cluster(&mut self, address: StreamAddress) -> Result<(), SessionError> {
+        self.send_last(address, &ControlMessage::Refused { why: NO_CLUSTER_TO_JOIN.to_owned() })
     }
 
     pub(super) fn on_bad_message(&mut self, address: StreamAddress, why: &str, now: Instant) {

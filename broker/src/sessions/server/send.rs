@@ -5,6 +5,7 @@
 
 use super::SessionServer;
 use crate::sessions::connections::FlushOutcome;
+use crate::sessions::error::SessionError;
 use crate::sessions::stream::{StreamAddress, StreamEnd, StreamRole};
 use std::time::Instant;
 use strobe_wire::link::ConnId;
@@ -16,7 +17,7 @@ impl SessionServer {
         &mut self,
         address: StreamAddress,
         message: &ControlMessage,
-    ) -> Result<(), String> {
+    ) -> Result<(), SessionError> {
         self.connections.stream_mut(address)?.queue(message);
         self.flush(address);
         Ok(())
@@ -27,7 +28,7 @@ impl SessionServer {
         &mut self,
         address: StreamAddress,
         message: &ControlMessage,
-    ) -> Result<(), String> {
+    ) -> Result<(), SessionError> {
         self.connections.stream_mut(address)?.end = StreamEnd::Close;
         self.send(address, message)
     }

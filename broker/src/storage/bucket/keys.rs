@@ -122,7 +122,11 @@ fn s3_options(settings: &Settings) -> Result<S3Options, SettingsError> {
     };
 
     settings.parse("broker.archive_endpoint", |text| {
-        if text.is_empty() { Ok(()) } else { parse_url(text).map(drop) }
+        if text.is_empty() {
+            Ok(())
+        } else {
+            parse_url(text).map(drop).map_err(|why| why.to_string())
+        }
     })?;
     Ok(S3Options {
         endpoint: given_or("broker.archive_endpoint", ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"]),

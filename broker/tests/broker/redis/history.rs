@@ -79,7 +79,7 @@ impl MirroredStore {
             QueryOutput::Vector(found) => found.iter().map(|it| it.1.value.to_string()).collect(),
             other => vec![format!("{other:?}")],
         };
-        Answer { values, warnings: engine.store().warnings() }
+        Answer { values, warnings: engine.store().warning_texts() }
     }
 }
 

@@ -233,7 +233,7 @@ pub(crate) fn query(store: &Store, expr: &str, at_ms: i64) -> (usize, Vec<String
     let engine = QueryEngine::new(store.for_query());
     let output = engine.instant(expr, at_ms, &QueryLimits::usual(), Deadline::never()).unwrap();
     let QueryOutput::Matrix(series) = output else { panic!("{expr} is a range") };
-    (series.iter().map(|raw| raw.times.len()).sum(), engine.store().warnings())
+    (series.iter().map(|raw| raw.times.len()).sum(), engine.store().warning_texts())
 }
 
 pub(crate) fn mirror(store: &Store, url: &str, now_ms: i64) -> RedisMirror {

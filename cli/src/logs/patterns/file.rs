@@ -53,7 +53,9 @@ struct TalliedPattern {
 pub(super) fn run(path: &Path, report: PatternReport, limit: usize) -> Result<(), OutputError> {
     let name =
         if path.as_os_str() == "-" { "standard input".into() } else { path.to_string_lossy() };
-    let unreadable = |why: io::Error| OutputError::Failed(format!("cannot read {name}: {why}"));
+    let unreadable = |why: io::Error| {
+        OutputError::Failed(crate::error::CliError::action(format!("read {name}"))(why))
+    };
     let mut input = LineInput::open(path).map_err(unreadable)?;
     let mut out = BufWriter::new(io::stdout().lock());
 

@@ -4,11 +4,9 @@ use flate2::bufread::MultiGzDecoder;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 use std::path::Path;
-use strobe_wire::utf16::Utf16Decoder;
 
 pub(super) struct LineInput {
     reader: Box<dyn BufRead>,
-    utf16: Option<Utf16Decoder>,
     line: Vec<u8>,
 }
 
@@ -29,48 +27,23 @@ impl LineInput {
             input = PeekedInput::new(MultiGzDecoder::new(input.reader))?;
         }
 
-        let mut utf16 = None;
-        let mut mark_len = 2;
         match input.head[..] {
-            [0xff, 0xfe, ..] => utf16 = Some(Utf16Decoder::new(false)),
-            [0xfe, 0xff, ..] => utf16 = Some(Utf16Decoder::new(true)),
-            [0xef, 0xbb, 0xbf, ..] => mark_len = 3,
             [0x28, 0xb5, 0x2f, 0xfd, ..] => return Err(compressed_with("zstd")),
             [0xfd, b'7', b'z', b'X', b'Z', ..] => return Err(compressed_with("xz")),
             [b'B', b'Z', b'h', _, b'1', b'A'] => return Err(compressed_with("bzip2")),
-            _ => mark_len = 0,
+            _ => {}
         }
-        input.reader.read_exact(&mut input.head[..mark_len])?;
-        Ok(Self { reader: input.reader, utf16, line: Vec::new() })
+        let reader = BufReader::with_capacity(64 << 10, crate::text_stream::decode(input.reader));
+        Ok(Self { reader: Box::new(reader), line: Vec::new() })
     }
 
     /// Returns the next line without its end. Of a very long line, only the beginning is kept.
     pub(super) fn next_line(&mut self) -> io::Result<Option<&[u8]>> {
         self.line.clear();
-        match &mut self.utf16 {
-            Some(decoder) => {
-                while !self.line.ends_with(b"\n")
-                    && let Some(byte) = self.reader.by_ref().bytes().next()
-                {
-                    for character in
-                        decoder.push(byte?).map(|it| it.unwrap_or(char::REPLACEMENT_CHARACTER))
-                    {
-                        if self.line.len() < LINE_BYTES_MAX || character == '\n' {
-                            self.line.extend(character.encode_utf8(&mut [0; 4]).bytes());
-                        }
-                    }
-                }
-            }
-            None => {
-                let len = self
-                    .reader
-                    .by_ref()
-                    .take(LINE_BYTES_MAX as u64)
-                    .read_until(b'\n', &mut self.line)?;
-                if len == LINE_BYTES_MAX && !self.line.ends_with(b"\n") {
-                    self.reader.skip_until(b'\n')?;
-                }
-            }
+        let len =
+            self.reader.by_ref().take(LINE_BYTES_MAX as u64).read_until(b'\n', &mut self.line)?;
+        if len == LINE_BYTES_MAX && !self.line.ends_with(b"\n") {
+            self.reader.skip_until(b'\n')?;
         }
 
         let text = self.line.strip_suffix(b"\n").unwrap_or(&self.line);

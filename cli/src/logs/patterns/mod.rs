@@ -7,6 +7,7 @@ use super::api::LogApi;
 use super::printer::OutputError;
 use super::statistics::{self, SummaryRequest};
 use super::time_range::TimeArgs;
+use crate::error::CliError;
 use std::path::PathBuf;
 
 #[derive(Debug, clap::Args)]
@@ -33,8 +34,8 @@ pub(super) struct PatternsArgs {
 
 pub(super) fn run<'a>(
     args: &PatternsArgs,
-    api: impl FnOnce() -> Result<LogApi<'a>, String>,
-) -> Result<(), String> {
+    api: impl FnOnce() -> Result<LogApi<'a>, CliError>,
+) -> Result<(), CliError> {
     let limit = args.limit.filter(|limit| *limit > 0).unwrap_or(usize::MAX);
     let Some(path) = &args.file else {
         let request = SummaryRequest {
@@ -46,7 +47,9 @@ pub(super) fn run<'a>(
         return statistics::patterns(&api()?, request);
     };
     if args.time != TimeArgs::default() {
-        return Err("--since, --from and --to apply to a broker's lines, not to a file".to_owned());
+        return Err(CliError::usage(
+            "--since, --from and --to apply to a broker's lines, not to a file",
+        ));
     }
 
     let report = match (args.per_line, args.json) {

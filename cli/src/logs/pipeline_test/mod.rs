@@ -4,6 +4,7 @@ mod report;
 
 use super::printer::OutputError;
 use super::time_range::now_ns;
+use crate::error::CliError;
 use crate::output::complain;
 use flate2::bufread::MultiGzDecoder;
 use report::{ReportFormat, TestReport};
@@ -46,7 +47,7 @@ pub(super) struct PipelineTestArgs {
     summary: bool,
 }
 
-pub(super) fn run(args: &PipelineTestArgs) -> Result<(), String> {
+pub(super) fn run(args: &PipelineTestArgs) -> Result<(), CliError> {
     match test(args) {
         Ok(()) | Err(OutputError::ClosedPipe) => Ok(()),
         Err(OutputError::Failed(why)) => Err(why),
@@ -56,11 +57,11 @@ pub(super) fn run(args: &PipelineTestArgs) -> Result<(), String> {
 fn test(args: &PipelineTestArgs) -> Result<(), OutputError> {
     let mut runner = choose_pipelines(args)?;
     let options = PipelineOptions { multiline: args.multiline.clone(), ..Default::default() };
-    let config = PipelineConfig::new(&options).map_err(|why| format!("--multiline: {why}"))?;
+    let config = PipelineConfig::new(&options).map_err(CliError::input("--multiline"))?;
     let mut decoder = FileDecoder::new(Arc::new(config), DecoderState::default());
 
     let name = args.file.display();
-    let mut input = open(&args.file).map_err(|why| format!("{name}: {why}"))?;
+    let mut input = open(&args.file).map_err(CliError::input(&name))?;
     let mut report = TestReport::new(args.format());
     let now_ns = now_ns();
     let times = ReadTimes { now_ns, modified_ns: now_ns, is_live: false };
@@ -70,7 +71,7 @@ fn test(args: &PipelineTestArgs) -> Result<(), OutputError> {
     loop {
         let length = match input.read(&mut buffer) {
             Err(why) if why.kind() == ErrorKind::Interrupted => continue,
-            read => read.map_err(|why| format!("{name}: {why}"))?,
+            read => read.map_err(CliError::input(&name))?,
         };
         let mut collect = |decoded: DecodedEntry<'_>| runs.push(run_of(&decoded, &args.label));
         match length {
@@ -81,7 +82,7 @@ fn test(args: &PipelineTestArgs) -> Result<(), OutputError> {
         runs.drain(..).try_for_each(|run| report.process(&mut runner, run, now_ns))?;
         report.flush()?;
         if decoder.take_counts().is_binary {
-            return Err(format!("{name}: {BINARY}").into());
+            return Err(CliError::input(&name)(BINARY).into());
         }
         if length == 0 {
             return Ok(report.finish(&runner)?);
@@ -89,12 +90,12 @@ fn test(args: &PipelineTestArgs) -> Result<(), OutputError> {
     }
 }
 
-fn choose_pipelines(args: &PipelineTestArgs) -> Result<PipelineRunner, String> {
+fn choose_pipelines(args: &PipelineTestArgs) -> Result<PipelineRunner, CliError> {
     let path = args.pipelines.display();
-    let all = read_pipelines(&args.pipelines).map_err(|why| format!("{path}: {why}"))?;
+    let all = read_pipelines(&args.pipelines).map_err(CliError::input(&path))?;
     let names = all.names().collect::<Vec<_>>().join(", ");
     if let Some(wanted) = args.pipeline.iter().find(|it| all.names().all(|name| name != *it)) {
-        return Err(format!("{path} has no pipeline {wanted:?}; it has {names}"));
+        return Err(CliError::usage(format!("{path} has no pipeline {wanted:?}; it has {names}")));
     }
 
     let runner = PipelineRunner::new(if !args.pipeline.is_empty() {
@@ -110,21 +111,26 @@ fn choose_pipelines(args: &PipelineTestArgs) -> Result<PipelineRunner, String> {
         all
     });
     if !runner.matches(&args.label) {
-        return Err(format!("none of the pipelines in {path} ({names}) matches these labels"));
+        return Err(CliError::usage(format!(
+            "none of the pipelines in {path} ({names}) matches these labels"
+        )));
     }
     Ok(runner)
 }
 
-fn read_pipelines(path: &Path) -> Result<PipelineSet, String> {
+fn read_pipelines(path: &Path) -> Result<PipelineSet, CliError> {
     let mut bytes = Vec::new();
     let read = File::open(path).and_then(|it| it.take(TOML_BYTES_MAX + 1).read_to_end(&mut bytes));
-    if read.map_err(|why| why.to_string())? as u64 > TOML_BYTES_MAX {
-        return Err("too large for a configuration; give the pipelines first, then the log".into());
+    if read.map_err(CliError::library)? as u64 > TOML_BYTES_MAX {
+        return Err(CliError::usage(
+            "too large for a configuration; give the pipelines first, then the log",
+        ));
     }
 
-    let text = str::from_utf8(&bytes).map_err(|_| "not UTF-8; save it in that encoding")?;
-    match PipelineSet::parse(text).map_err(|why| why.to_string())? {
-        set if set.is_empty() => Err("no [[pipeline]] table was found".to_owned()),
+    let text = str::from_utf8(&bytes)
+        .map_err(|_| CliError::usage("not UTF-8; save it in that encoding"))?;
+    match PipelineSet::parse(text).map_err(CliError::library)? {
+        set if set.is_empty() => Err(CliError::usage("no [[pipeline]] table was found")),
         set => Ok(set),
     }
 }
@@ -156,10 +162,10 @@ fn run_of(decoded: &DecodedEntry<'_>, labels: &[LogLabel]) -> LogRun {
     LogRun { labels, source, unit: PositionUnit::Bytes, start: decoded.placed.start, entries }
 }
 
-fn parse_label(text: &str) -> Result<LogLabel, &'static str> {
+fn parse_label(text: &str) -> Result<LogLabel, CliError> {
     let pair = text.split_once('=').filter(|(name, _)| !name.is_empty());
     pair.map(|(name, value)| LogLabel::new(name, value.trim_matches('"')))
-        .ok_or("expected NAME=VALUE, such as service_name=nginx")
+        .ok_or_else(|| CliError::usage("expected NAME=VALUE, such as service_name=nginx"))
 }
 
 impl PipelineTestArgs {

@@ -111,7 +111,6 @@ fn apply(state: &mut AgreedState, body: &Bytes) -> Result<u64, CommandRefusal> {
 }
 
 /// Rules, routing and alert records.
-#[doc(hidden)]
 pub const FEATURE: ClusterFeature =
     ClusterFeature { name: "alerting", is_in_use: |state| fence(state).epoch != 0 };
 pub(super) const ENTRY: AgreedKind =

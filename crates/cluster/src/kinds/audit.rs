@@ -7,9 +7,6 @@ use crate::state::AgreedState;
 use bytes::Bytes;
 use prost::Message;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_kinds_audit::*;
-
 /// The length and the last hash of an audit log.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct AuditHead {

@@ -7,9 +7,6 @@ use bytes::Bytes;
 use prost::Message;
 use strobe_wire::ids::HostId;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_kinds_hosts::*;
-
 /// A host that all brokers have to know.
 #[derive(Clone, PartialEq, Message)]
 pub struct HostRecord {
@@ -57,7 +54,6 @@ pub fn host(state: &AgreedState, host: HostId) -> Option<HostRecord> {
 }
 
 /// Returns every host with its id.
-#[doc(hidden)]
 pub fn all(state: &AgreedState) -> impl Iterator<Item = (HostId, HostRecord)> {
     state.scan(&[KIND]).filter_map(|(key, value)| {
         let id = u128::from_be_bytes(*key.last_chunk()?);

@@ -19,9 +19,6 @@ use crate::state::AgreedState;
 use bytes::Bytes;
 use prost::Message;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_kinds_members::*;
-
 /// A broker that is or was a member.
 #[derive(Clone, PartialEq, Message)]
 pub struct Member {

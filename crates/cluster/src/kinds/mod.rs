@@ -10,25 +10,17 @@
 pub mod accounts;
 pub mod alerts;
 pub mod audit;
-#[doc(hidden)]
 pub mod copies;
-#[doc(hidden)]
 pub mod dashboards;
-#[doc(hidden)]
 pub mod deletions;
 pub mod documents;
-#[doc(hidden)]
 pub mod grants;
-#[doc(hidden)]
 pub mod host_notes;
 pub mod hosts;
-#[doc(hidden)]
 pub mod job_runs;
 pub mod members;
-#[doc(hidden)]
 pub mod mixed_series;
 mod numbers;
-#[doc(hidden)]
 pub mod replicas;
 pub mod revocations;
 pub mod rollouts;
@@ -39,7 +31,6 @@ pub mod tokens;
 pub mod versions;
 
 pub use crate::batches::{RecordView, RecordWrite};
-#[doc(hidden)]
 pub use crate::records::ClusterFeature;
 pub use crate::records::EncodedCommand;
 
@@ -49,15 +40,6 @@ use crate::session;
 use crate::state::AgreedState;
 use bytes::Bytes;
 use std::collections::BTreeSet;
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_kinds::*;
-
-/// Series with more than 64 labels, which an older broker cannot read. They stop no broker, so one that is down is not
-/// waited for.
-#[doc(hidden)]
-pub const WIDE_SERIES: ClusterFeature =
-    ClusterFeature { name: "series with over 64 labels", is_in_use: |_| true };
 
 /// Every kind, in the order of their numbers.
 const KINDS: &[AgreedKind] = &[
@@ -124,7 +106,6 @@ impl EncodedCommand {
     }
 
     /// Returns the feature that every broker must support before this is proposed.
-    #[doc(hidden)]
     #[must_use]
     pub fn feature(&self) -> Option<ClusterFeature> {
         KINDS.iter().find(|kind| u32::from(kind.number) == self.kind)?.feature
@@ -155,22 +136,43 @@ pub(crate) fn apply(
     Some((kind.apply)(state, body))
 }
 
+/// Returns the features that this version's kinds need.
+pub fn features() -> impl Iterator<Item = ClusterFeature> {
+    KINDS.iter().filter_map(|kind| kind.feature)
+}
+
 /// Returns the names of the features that this version supports.
-#[doc(hidden)]
 #[must_use]
 pub fn feature_names() -> BTreeSet<String> {
-    let without_kind = [
-        versions::LOGS_FEATURE,
-        documents::LOG_RULES,
-        documents::ALERT_FORMS,
-        documents::RULE_EPISODES,
-        tokens::CLAIMS,
-        targets::SITE_CHECKS,
-        WIDE_SERIES,
-    ];
-    let features = KINDS.iter().filter_map(|kind| kind.feature).chain(without_kind);
-    features.map(|feature| feature.name().to_owned()).collect()
+    features().map(|feature| feature.name()).chain(RELEASED_FEATURES).map(str::to_owned).collect()
 }
+
+/// Returns whether a broker with these features is older than the last release.
+#[must_use]
+pub fn is_outdated(features: &BTreeSet<String>) -> bool {
+    !RELEASED_FEATURES.iter().all(|name| features.contains(*name))
+}
+
+/// What version 0.1.3 reports, and asks of the other members. Strobe works only beside brokers that have all of these.
+pub const RELEASED_FEATURES: [&str; 17] = [
+    "accounts",
+    "alert forms",
+    "alerting",
+    "copies",
+    "dashboards",
+    "ha-pairs",
+    "host-notes",
+    "job-checks",
+    "log configuration",
+    "log rules",
+    "mixed-series",
+    "repeatable enrolment",
+    "reusable-tokens",
+    "rule ends and deferrals",
+    "series with over 64 labels",
+    "series-deletion",
+    "site-checks",
+];
 
 /// Returns a fingerprint that changes whenever the members or the owners of shards do.
 #[must_use]

@@ -8,12 +8,6 @@ use bytes::Bytes;
 use prost::Message;
 use strobe_wire::ids::HostId;
 
-#[expect(deprecated, reason = "it was released at this path")]
-pub use crate::deprecated::functions::revocations;
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_kinds_revocations::*;
-
 /// The stored revocation of one host.
 #[derive(Clone, PartialEq, Message)]
 pub struct Revocation {

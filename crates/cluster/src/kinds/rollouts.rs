@@ -11,9 +11,6 @@ use crate::state::AgreedState;
 use bytes::Bytes;
 use prost::Message;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_kinds_rollouts::*;
-
 /// The command that begins or ends a trial.
 #[derive(Clone, PartialEq, Message)]
 pub struct RolloutChange {

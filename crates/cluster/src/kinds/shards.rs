@@ -14,9 +14,6 @@ use prost::Message;
 use strobe_wire::limits::SHARDS;
 use strobe_wire::shard::{BrokerId, Shard, ShardOwners};
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_kinds_shards::*;
-
 /// A shard that has or had an owner.
 #[derive(Clone, PartialEq, Message)]
 pub struct ShardOwnership {

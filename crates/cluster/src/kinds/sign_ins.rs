@@ -12,7 +12,6 @@ use prost::Message;
 
 /// What the brokers know of one session. No token can be made of it.
 #[derive(Clone, PartialEq, Eq, Message)]
-#[non_exhaustive]
 pub struct SignInRecord {
     /// A random number.
     #[prost(fixed64, tag = "1")]

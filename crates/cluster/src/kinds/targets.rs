@@ -3,16 +3,11 @@
 //! Discovery never undoes what an operator set. A known machine keeps its tags, its group, its retirement,
 //! and its address if an operator gave it.
 
-use crate::records::{
-    AgreedKind, ClusterFeature, EncodedCommand, decode_command, key, load, load_all, save,
-};
+use crate::records::{AgreedKind, EncodedCommand, decode_command, key, load, load_all, save};
 use crate::refusal::CommandRefusal;
 use crate::state::AgreedState;
 use bytes::Bytes;
 use prost::Message;
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_kinds_targets::*;
 
 /// A machine that an operator named or that was found.
 #[derive(Clone, PartialEq, Message)]
@@ -76,14 +71,12 @@ impl TargetRecord {
     }
 
     /// Returns whether the record only holds checks, and describes no machine.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_only_checks(&self) -> bool {
         self.source == CHECK
     }
 
     /// Returns whether the record is small enough to be kept.
-    #[doc(hidden)]
     #[must_use]
     pub fn fits(&self) -> bool {
         self.encoded_len() <= TARGET_BYTES_MAX
@@ -117,8 +110,7 @@ impl TargetChange {
     }
 
     /// Replaces or removes a record, unless it has changed since it was `before`: then the command is refused with
-    /// [`CommandRefusal::Version`]. A broker without [`SITE_CHECKS`] would ignore that condition.
-    #[doc(hidden)]
+    /// [`CommandRefusal::Version`].
     #[must_use]
     pub fn replace(before: Option<&TargetRecord>, after: Option<TargetRecord>) -> EncodedCommand {
         let verb = if after.is_some() { TargetVerb::Put } else { TargetVerb::Remove };
@@ -205,19 +197,7 @@ fn apply(state: &mut AgreedState, body: &Bytes) -> Result<u64, CommandRefusal> {
 /// The [`TargetRecord::source`] of a record that an operator set.
 pub const OPERATOR: &str = "operator";
 /// The [`TargetRecord::source`] of a record that only holds checks.
-#[doc(hidden)]
 pub const CHECK: &str = "check";
-/// Checks by TLS, ICMP or URL, and checks without a machine. A leader that lacks it would skip them.
-#[doc(hidden)]
-pub const SITE_CHECKS: ClusterFeature = ClusterFeature {
-    name: "site-checks",
-    is_in_use: |state| {
-        let is_new = |check: &String| {
-            ["https:", "http://", "tls:", "icmp"].iter().any(|start| check.starts_with(start))
-        };
-        targets(state).iter().any(|one| one.is_only_checks() || one.checks.iter().any(is_new))
-    },
-};
 pub(super) const ENTRY: AgreedKind =
     AgreedKind { number: KIND, feature: None, apply, is_kept_from_standalone: true };
 const KIND: u8 = super::numbers::TARGETS;

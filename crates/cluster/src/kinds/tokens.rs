@@ -1,13 +1,10 @@
 //! Enrolment tokens. A token can be redeemed once, until it expires or is revoked. Only its hash is stored.
 
-use crate::records::{AgreedKind, ClusterFeature, EncodedCommand, decode_command, key, load, save};
+use crate::records::{AgreedKind, EncodedCommand, decode_command, key, load, save};
 use crate::refusal::CommandRefusal;
 use crate::state::AgreedState;
 use bytes::Bytes;
 use prost::Message;
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_kinds_tokens::*;
 
 /// The status of a token.
 #[derive(Clone, PartialEq, Message)]
@@ -26,7 +23,6 @@ pub struct TokenRecord {
 /// Identifies the request that redeems a token, so that the same request can be repeated.
 ///
 /// It is stored where the time of use would be. It is negative, and every version takes it for a use.
-#[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct TokenClaimant(i64);
 
@@ -42,7 +38,7 @@ pub struct TokenChange {
     /// The proposer's clock. Nodes must not read their own, or they could disagree on an expiry.
     #[prost(int64, tag = "4")]
     now_ms: i64,
-    /// A [`TokenClaimant`], or 0. Setting it needs [`CLAIMS`].
+    /// A [`TokenClaimant`], or 0.
     #[prost(sfixed64, tag = "5")]
     claimant: i64,
 }
@@ -84,7 +80,6 @@ impl TokenChange {
     }
 
     /// Like [`Self::redeem`], but the same claimant may repeat it until the token expires or is revoked.
-    #[doc(hidden)]
     #[must_use]
     pub fn claim(hash: [u8; 32], claimant: TokenClaimant, now_ms: i64) -> EncodedCommand {
         Self { claimant: claimant.0, ..Self::new(hash, TokenVerb::Redeem, now_ms) }.command()
@@ -161,16 +156,6 @@ fn remove_expired(state: &mut AgreedState, now_ms: i64) {
     expired_keys.iter().for_each(|key| state.remove(key));
 }
 
-fn has_claims(state: &AgreedState) -> bool {
-    state
-        .scan(&[KIND])
-        .any(|(_, value)| TokenRecord::decode(value).is_ok_and(|token| token.used_ms < 0))
-}
-
-/// An older broker would ignore the claimant, and its state would differ from the others'.
-#[doc(hidden)]
-pub const CLAIMS: ClusterFeature =
-    ClusterFeature { name: "repeatable enrolment", is_in_use: has_claims };
 pub(super) const ENTRY: AgreedKind =
     AgreedKind { number: KIND, feature: None, apply, is_kept_from_standalone: false };
 const KIND: u8 = super::numbers::TOKENS;

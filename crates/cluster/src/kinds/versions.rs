@@ -10,17 +10,11 @@
 //! refused, so nothing is overwritten unseen. At most one version is on trial, and no other can be added
 //! meanwhile. The last `VERSIONS_KEPT` versions are kept, besides the one in force.
 
-use crate::records::{
-    AgreedKind, ClusterFeature, EncodedCommand, decode_command, key, load, load_all, save,
-};
+use crate::records::{AgreedKind, EncodedCommand, decode_command, key, load, load_all, save};
 use crate::refusal::CommandRefusal;
 use crate::state::AgreedState;
 use bytes::Bytes;
 use prost::Message;
-use strobe_wire::fleet_config::FleetConfig;
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_kinds_versions::*;
 
 /// One version of the fleet's configuration.
 #[derive(Clone, PartialEq, Message)]
@@ -177,15 +171,6 @@ fn newest_number(state: &AgreedState) -> u64 {
     last.map_or(0, |version| version.number)
 }
 
-fn configures_logs(state: &AgreedState) -> bool {
-    let config = in_force(state).and_then(|version| FleetConfig::read(&version.text).ok());
-    config.is_some_and(|config| config.configures_logs())
-}
-
-/// An older broker could not read a version with pipelines or log settings, and would store lines unredacted.
-#[doc(hidden)]
-pub const LOGS_FEATURE: ClusterFeature =
-    ClusterFeature { name: "log configuration", is_in_use: configures_logs };
 pub(super) const ENTRY: AgreedKind =
     AgreedKind { number: KIND, feature: None, apply, is_kept_from_standalone: true };
 const KIND: u8 = super::numbers::VERSIONS;

@@ -14,7 +14,6 @@ use strobe_wire::shard::Shard;
 
 impl ClusterNode {
     /// Returns the shards of which a peer knows a later owner than the local state does.
-    #[doc(hidden)]
     #[must_use]
     pub fn later_owners(&self) -> Vec<ShardOwnership> {
         let later = self.heard_owners.iter().filter(|(shard, heard)| {

@@ -8,7 +8,6 @@ use std::time::{Duration, Instant};
 
 impl ClusterNode {
     /// Sets what this node tells the leader of its disk.
-    #[doc(hidden)]
     pub fn set_room(&mut self, room: StorageRoom) {
         self.note_room(self.id(), room);
     }

@@ -16,21 +16,18 @@ use raft::eraftpb::{Message, MessageType};
 
 impl ClusterNode {
     /// Returns whether the node lacks entries that it has acknowledged, and waits for a snapshot.
-    #[doc(hidden)]
     #[must_use]
     pub fn lacks_entries(&self) -> bool {
         self.raft.store().meta.applied.index < self.acknowledged_index
     }
 
     /// Returns whether the node has found, since its start, that its disk is from an earlier time.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_old_disk(&self) -> bool {
         self.has_old_disk
     }
 
     /// Sends each member a message that has no effect, except that it tells this node if it was removed.
-    #[doc(hidden)]
     pub fn greet_members(&mut self) {
         let status = self.status();
         for to in status.voters.into_iter().filter(|id| *id != self.id()).collect::<Vec<_>>() {

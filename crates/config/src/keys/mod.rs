@@ -4,8 +4,6 @@ mod reader;
 mod schema;
 mod settings;
 
-#[doc(hidden)]
 pub use reader::{SettingsReader, host_of};
-#[doc(hidden)]
 pub use schema::{KeyGroup, KeyType};
 pub use settings::{ChannelSettings, TemplateField};

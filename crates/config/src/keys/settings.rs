@@ -74,14 +74,12 @@ impl<'a> ChannelSettings<'a> {
     }
 
     /// Returns the keys of a section that [`super::SettingsReader`] has read.
-    #[doc(hidden)]
     #[must_use]
     pub fn of(values: &'a Value) -> Self {
         Self { values, defaults: &[] }
     }
 
     /// Gives the texts that absent keys have.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_defaults(self, defaults: &'static [(&'static str, &'static str)]) -> Self {
         Self { defaults, ..self }

@@ -46,7 +46,6 @@ impl YamlNode {
         self.line
     }
 
-    #[doc(hidden)]
     pub fn column(&self) -> usize {
         self.column
     }
@@ -64,12 +63,10 @@ impl YamlNode {
         matches!(self.content, NodeContent::Null)
     }
 
-    #[doc(hidden)]
     pub fn is_list(&self) -> bool {
         matches!(self.content, NodeContent::List(_))
     }
 
-    #[doc(hidden)]
     pub fn is_map(&self) -> bool {
         matches!(self.content, NodeContent::Map(_))
     }
@@ -104,7 +101,6 @@ impl YamlNode {
         self.text()?.replace('_', "").parse().map_err(|_| self.problem("expected an integer"))
     }
 
-    #[doc(hidden)]
     pub fn number(&self) -> Result<f64, FileProblem> {
         // YAML writes infinity as `.inf`.
         let text = self.text()?.to_ascii_lowercase().replace('_', "");
@@ -121,7 +117,6 @@ impl YamlNode {
     }
 
     /// Reads a map of texts. Empty values are kept.
-    #[doc(hidden)]
     pub fn labels(&self) -> Result<LabelSet, FileProblem> {
         self.entries()?.iter().map(|entry| Ok((entry.name(), entry.value.text()?))).collect()
     }
@@ -190,13 +185,11 @@ impl YamlNode {
     }
 
     /// Returns a copy of a map without its other keys.
-    #[doc(hidden)]
     pub fn with_only(&self, keys: &[&str]) -> Result<Self, FileProblem> {
         let entries = self.entries()?.iter().filter(|entry| keys.contains(&entry.name()));
         Ok(Self { content: NodeContent::Map(entries.cloned().collect()), ..self.clone() })
     }
 
-    #[doc(hidden)]
     pub fn to_json(&self) -> Value {
         match &self.content {
             NodeContent::Null => Value::Null,

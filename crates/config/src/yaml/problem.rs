@@ -31,7 +31,6 @@ impl fmt::Display for FileProblem {
 }
 
 /// Escapes control characters, which a terminal would obey.
-#[doc(hidden)]
 pub fn printable(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for letter in text.chars() {
@@ -46,7 +45,6 @@ pub fn printable(text: &str) -> String {
 
 /// Returns "; did you mean …?" if one of `known` is close to `name`, and otherwise the empty text.
 #[expect(single_use_lifetimes, reason = "`impl Trait` cannot elide it")]
-#[doc(hidden)]
 pub fn suggestion<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
     // The distance costs the product of two lengths.
     if NAME_BYTES_MAX < name.len() {

@@ -60,7 +60,6 @@ pub struct PushedStream {
 
 /// Why a request is refused whole.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum PushError {
     /// It is not what its content type says.
     #[error("{0}")]

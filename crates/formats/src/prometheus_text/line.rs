@@ -82,7 +82,6 @@ impl<'l> TextSample<'l> {
     }
 
     /// Returns the timestamp as it is written, unchecked. It is empty if the sample has none.
-    #[doc(hidden)]
     #[must_use]
     pub fn timestamp(&self) -> &'l str {
         self.trailer.split_once('#').map_or(self.trailer, |(before, _)| before).trim_ascii()
@@ -119,7 +118,6 @@ pub fn exposition_lines(text: &[u8]) -> impl Iterator<Item = &[u8]> {
 
 /// Splits a file or a program's output into lines, which end with LF, CR LF, or a CR that is not inside a
 /// quoted label value.
-#[doc(hidden)]
 pub fn file_lines(text: &[u8]) -> impl Iterator<Item = &[u8]> {
     let mut rest = text;
     std::iter::from_fn(move || {

@@ -21,7 +21,6 @@ pub fn parse_series(text: &str) -> Option<SeriesName> {
 }
 
 /// Like [`parse_series`], but it keeps labels with empty values.
-#[doc(hidden)]
 #[must_use]
 pub fn parse_written_series(text: &str) -> Option<SeriesName> {
     let (before, braces) = match text.split_once('{') {

@@ -166,7 +166,6 @@ impl WriteTally {
     }
 
     /// Replaces the text that says why samples are refused for `reason`. It follows their number.
-    #[doc(hidden)]
     pub fn explain(&mut self, reason: RefusalReason, explanation: String) {
         if let Some(refused) = self.refused.get_mut(reason as usize) {
             refused.explanation = explanation;
@@ -186,7 +185,6 @@ impl WriteTally {
     }
 
     /// Returns how many samples were refused, according to a text that has the `Display` of tallies in it.
-    #[doc(hidden)]
     #[must_use]
     pub fn refused_in(text: &str) -> u64 {
         let count = |rest: &str| rest.trim_start_matches("all ").split(' ').next()?.parse().ok();

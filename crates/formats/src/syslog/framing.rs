@@ -16,7 +16,6 @@ pub struct SyslogFramer {
 
 /// One message, cut from the bytes of a connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct SyslogFrame<'a> {
     /// Its bytes.
     pub bytes: &'a [u8],

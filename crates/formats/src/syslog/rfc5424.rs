@@ -5,7 +5,6 @@ use std::borrow::Cow;
 
 /// One `name="value"` of an element of structured data.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct StructuredParameter<'a> {
     /// The element's id, such as `origin` or `example@32473`.
     pub element: &'a [u8],

@@ -97,11 +97,17 @@ impl LogEngine<'_> {
         // From here on the request stands, since the others fetch it from this broker. So failures are only warnings.
         let mut run = QueryRun::new(self);
         let failures = match run.ask_all(&DeleteTask { deletion }, TaskCost::Lookup) {
-            Ok(_) => run.failures.into_values().collect(),
+            Ok(_) => {
+                run.failures.iter().map(|(id, why)| format!("{} {why}", run.name_of(*id))).collect()
+            }
             Err(why) => vec![format!("not every broker has confirmed the request ({why})")],
         };
         let explain = |why| format!("{why}: it deletes its lines once it can fetch the request");
-        let warnings = failures.into_iter().map(explain).chain(run.notes.warnings).collect();
+        let warnings = failures
+            .into_iter()
+            .map(explain)
+            .chain(run.notes.warnings.iter().map(ToString::to_string))
+            .collect();
         Ok(DeletionOutcome { id: request.id.to_owned(), warnings })
     }
 
@@ -182,7 +188,7 @@ impl BrokerTask for DeleteTask {
             local.notes.warnings.push(format!(
                 "lines that have {name} as structured metadata were not deleted, because a selector does not \
                  see it; select them by their other labels and a line filter"
-            ));
+).into());
         }
         Ok(true)
     }

@@ -1,5 +1,6 @@
 //! The errors of a query.
 
+use crate::limits::{MEMORY_BYTES, RESPONSE_BYTES};
 use crate::stages::PipelineError;
 use crate::syntax::ParseError;
 use strobe_log_store::LogStoreError;
@@ -8,7 +9,6 @@ use strobe_promql::QueryError;
 
 /// Why a query has no answer.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum LogQueryError {
     /// The text is not valid LogQL.
     #[error(transparent)]
@@ -28,6 +28,14 @@ pub enum LogQueryError {
         max: usize,
         /// What the user can do about it. It names the setting, if there is one.
         advice: &'static str,
+    },
+    /// The same on another broker.
+    #[error("{text}")]
+    PeerLimit {
+        /// The resource that ran out.
+        what: &'static str,
+        /// That broker's message.
+        text: String,
     },
     /// The query took too long.
     #[error(
@@ -57,7 +65,11 @@ impl LogQueryError {
     #[must_use]
     pub fn status(&self) -> u16 {
         match self {
-            Self::Parse(_) | Self::Pipeline(_) | Self::Invalid(_) | Self::Limit { .. } => 400,
+            Self::Parse(_)
+            | Self::Pipeline(_)
+            | Self::Invalid(_)
+            | Self::Limit { .. }
+            | Self::PeerLimit { .. } => 400,
             Self::Abandoned => 499,
             Self::Busy(_) => 503,
             Self::Store(_) | Self::Archive(_) => 500,
@@ -75,10 +87,13 @@ impl From<QueryError> for LogQueryError {
         match error {
             QueryError::Timeout { ms_max } => Self::Timeout { ms_max },
             QueryError::Abandoned => Self::Abandoned,
-            other if MemoryShortage::of(&other) == Some(MemoryShortage::Contended) => {
+            other @ QueryError::Memory { shortage: MemoryShortage::Contended, .. } => {
                 Self::Busy(other.to_string())
             }
             other => Self::Invalid(other.to_string()),
         }
     }
 }
+
+/// The limits that fewer steps at a time may stay under.
+pub(crate) const SIZE_LIMITS: [&str; 2] = [MEMORY_BYTES, RESPONSE_BYTES];

@@ -7,9 +7,6 @@
 //! [`LogEngine`] has one method for each kind of request. It opens no socket and reads no clock: the broker gives it a
 //! transport and a deadline. Every request is bounded by [`LogQueryLimits`], and sees only the streams of its scope.
 
-// Only Strobe's own programs use this crate, so its API may change in any release.
-#![doc(hidden)]
-
 // The language.
 pub mod stages;
 pub mod syntax;
@@ -37,8 +34,7 @@ mod demotion;
 mod tests;
 
 pub use cluster::archive::LogArchive;
-pub use cluster::gather::GAP_WARNING;
-pub use cluster::transport::{LogPeers, PeerBroker, PeerMessage, PeerReply};
+pub use cluster::transport::{LogPeers, PeerMessage, PeerReply};
 pub use deletion::{DeleteRequest, DeletionList, DeletionOutcome};
 pub use engine::{LogEngine, Selection, is_log_query};
 pub use error::LogQueryError;

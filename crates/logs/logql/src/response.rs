@@ -19,7 +19,7 @@ pub struct QueryResponse {
     /// The result.
     pub data: QueryData,
     /// Why it may be incomplete.
-    pub warnings: Vec<String>,
+    pub warnings: Vec<strobe_store::Note>,
     /// What it cost.
     pub stats: QueryStats,
     limits: LogQueryLimits,
@@ -80,7 +80,7 @@ pub enum LabelEncoding {
 struct ResponseObject<'a, R> {
     status: &'static str,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
-    warnings: &'a [String],
+    warnings: &'a [strobe_store::Note],
     data: DataObject<R>,
 }
 
@@ -129,7 +129,7 @@ impl QueryResponse {
         let deadline = run.engine.deadline;
         let elapsed_ms = deadline.elapsed_ms().unwrap_or_else(|_| deadline.ms_max());
         let stats = QueryStats { bytes: run.notes.bytes, lines: run.notes.lines, elapsed_ms };
-        Self { data, warnings: run.warnings(), stats, limits: run.engine.limits }
+        Self { data, warnings: run.notes(), stats, limits: run.engine.limits }
     }
 
     /// Returns the body of Loki's response.

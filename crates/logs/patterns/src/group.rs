@@ -16,7 +16,6 @@ pub struct CountedShape {
 
 /// A pattern, and the shapes that belong to it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct PatternGroup {
     pub id: PatternId,
     /// A LogQL pattern that matches all lines of the members.

@@ -10,7 +10,6 @@ pub struct PatternId(u64);
 /// A text is not a pattern id.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a pattern id has 16 hexadecimal digits")]
-#[non_exhaustive]
 pub struct PatternIdError;
 
 impl PatternId {

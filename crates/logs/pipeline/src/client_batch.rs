@@ -13,7 +13,6 @@ use strobe_wire::logs::{
 
 /// Why a request of the client library is not stored.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ClientBatchError {
     /// A newer library sent it. It should keep the records.
     #[error("log batch format {0} is not supported by this version; upgrade Strobe")]

@@ -35,7 +35,6 @@ pub struct PipelineConfig {
 
 /// Why settings are invalid.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum PipelineError {
     /// The zone is not in the host's database.
     #[error(

@@ -21,7 +21,7 @@ pub(crate) struct DetectedEncoding {
 /// Converts a file in UTF-16, a line at a time.
 #[derive(Debug, Default)]
 pub(crate) struct Utf16Lines {
-    decoder: strobe_wire::utf16::Utf16Decoder,
+    decoder: crate::utf16::Utf16Decoder,
     pub(crate) skipped_nul_bytes: u64,
 }
 

@@ -10,8 +10,6 @@
 //! depend on how they were split into reads, on flushes, or on restarts. Timestamps and the grouping of lines into
 //! records may differ between two readings; the broker drops overlaps by position, so no line counts twice.
 
-// Only Strobe's own programs use this crate, so its API may change in any release.
-#![doc(hidden)]
 #![deny(clippy::indexing_slicing)]
 
 mod config;
@@ -23,6 +21,7 @@ mod binary;
 mod encoding;
 mod lines;
 mod router;
+mod utf16;
 
 mod container;
 mod partial;
@@ -42,7 +41,6 @@ pub mod deploy;
 
 mod client_batch;
 
-#[doc(hidden)]
 pub use client_batch::{CLIENT_BATCH_BYTES_MAX, ClientBatchError, decode_client_batch};
 pub use config::{PipelineConfig, PipelineError, PipelineOptions};
 pub use decoder::FileDecoder;

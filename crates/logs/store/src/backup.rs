@@ -17,7 +17,6 @@ use strobe_journal::disk::OutputFile;
 
 /// What a backup holds.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub struct BackupSummary {
     /// The number of files.
     pub files: u64,
@@ -82,7 +81,8 @@ fn back_up(
 }
 
 fn write_wal(view: &StoreView, copy: &StoreDirectory) -> Result<(), LogStoreError> {
-    let mut journal = Journal::recover(&copy.wal(), &mut |_, _| ())?.journal;
+    let mut journal =
+        Journal::recover(&copy.wal(), strobe_journal::ScanBounds::WIDE, &mut |_, _| ())?.journal;
     journal.skip_numbers_through(view.checkpoint.wal_through);
     let mut wal = Wal::new(copy.clone(), Some(journal));
     view.heads().try_for_each(|head| wal.commit(&mut head.chunks().map(|chunk| &**chunk)))

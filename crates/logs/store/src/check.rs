@@ -17,7 +17,6 @@ use strobe_journal::{Journal, JournalPosition, read_between};
 
 /// What [`check`] found.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub struct LogCheckReport {
     /// The segment files.
     pub segments: u64,

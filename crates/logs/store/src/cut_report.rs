@@ -8,7 +8,8 @@ use crate::state::lock;
 use crate::store::LogStore;
 use crate::stream::StreamSelector;
 use std::ops::Range;
-use strobe_store::{DataGap, LabelMatcher, RetentionCut};
+use strobe_store::Note;
+use strobe_store::{LabelMatcher, RetentionCut, TimeRange};
 
 impl LogStore {
     /// Returns what the size limit has removed, of what the retention would still keep.
@@ -24,14 +25,14 @@ impl LogStore {
         let is_nearly_full = view.segment_bytes() > bytes_max / 4 * 3;
         let is_recent = now_ns.abs_diff(evicted.at_ns) < RECENT_NS;
         Some(RetentionCut {
-            text,
+            note: text.into(),
             largest: evicted.largest.first().map_or("", |(name, _)| shown(name)).to_owned(),
             is_ongoing: bytes_max <= evicted.bytes_max && (is_nearly_full || is_recent),
         })
     }
 
     /// Has the queries of each time get its warning, in place of those that were set before.
-    pub fn set_gaps(&self, gaps: Vec<DataGap>) {
+    pub fn set_gaps(&self, gaps: Vec<TimeRange>) {
         *lock(&self.shared.gaps) = gaps;
     }
 }
@@ -63,11 +64,11 @@ impl LogSnapshot {
     #[must_use]
     pub fn gap_warnings(&self, time_ns: &Range<i64>) -> Vec<String> {
         let gaps = lock(&self.shared.gaps);
-        let is_within = |gap: &&DataGap| {
-            gap.span.start_ms.saturating_mul(NS_PER_MS) < time_ns.end
-                && time_ns.start / NS_PER_MS <= gap.span.end_ms
+        let is_within = |gap: &&TimeRange| {
+            gap.start_ms.saturating_mul(NS_PER_MS) < time_ns.end
+                && time_ns.start / NS_PER_MS <= gap.end_ms
         };
-        gaps.iter().filter(is_within).map(|gap| gap.text.clone()).collect()
+        gaps.iter().filter(is_within).map(|gap| Note::RestoreGap(*gap).to_string()).collect()
     }
 }
 

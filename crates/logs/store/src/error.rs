@@ -7,7 +7,6 @@ use strobe_store::StoreError;
 
 /// Why the log store could not do something.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum LogStoreError {
     /// An I/O operation failed.
     #[error("cannot {doing} {path}: {source}")]

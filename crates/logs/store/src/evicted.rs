@@ -8,7 +8,7 @@ use crate::directory::StoreDirectory;
 use crate::error::LogStoreError;
 use crate::stream::{LogStream, label_key};
 use std::collections::{BTreeMap, BTreeSet};
-use strobe_store::{CUT_CAUSE, NamedBytes};
+use strobe_store::NamedBytes;
 use strobe_wire::logs::varint;
 use strobe_wire::utc::rfc3339;
 
@@ -114,7 +114,7 @@ impl EvictedLines {
         let largest =
             self.largest.iter().map(|(name, share)| format!("{} ({share} %)", shown(name)));
         let largest = Vec::from_iter(largest).join(", ");
-        Some([what, format!(" from {}{CUT_CAUSE}{largest}", names.join(", "))])
+        Some([what, format!(" from {}; the most space goes to {largest}", names.join(", "))])
     }
 
     fn decode(input: &mut &[u8]) -> Option<Self> {

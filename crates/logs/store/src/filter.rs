@@ -88,7 +88,6 @@ impl LineFilter {
 
     /// Says that the caller will drop an entry unless one of the tests holds for a field of its line or its metadata,
     /// or its stream has one of `labels`. A scan may then skip blocks; it does not test single entries.
-    #[doc(hidden)]
     pub fn add_field_hint(&mut self, labels: Vec<String>, any_of: &[LineTest]) {
         let mut plan = FilterPlan::default();
         let formula = plan.add_any_of(any_of);

@@ -67,7 +67,8 @@ fn change_file(dir: &StoreDirectory, file: u8, changes: &[u8]) -> Result<(), Box
     }
 
     if file % 5 == 2 {
-        let mut journal = Journal::recover(&dir.wal(), &mut |_, _| ())?.journal;
+        let mut journal =
+            Journal::recover(&dir.wal(), strobe_journal::ScanBounds::WIDE, &mut |_, _| ())?.journal;
         let last = dir.wal_numbers()?.pop().ok_or("the WAL is missing")?;
         return Ok(journal.rewrite(last, &mut |record, copy| {
             record.inspect(|record| copy.put(&[&changed(record.to_vec(), changes)]));

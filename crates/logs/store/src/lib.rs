@@ -9,9 +9,6 @@
 //! Start with `open`. The store reads no clock and keeps no threads. Its caller runs the writer and the maintenance
 //! on one thread each. docs/internals/log-storage.md describes the files and the limits.
 
-// Only Strobe's own programs use this crate, so its API may change in any release.
-#![doc(hidden)]
-
 mod backup;
 mod block;
 mod bloom;
@@ -65,13 +62,11 @@ pub use scan::request::{
     StreamVolume, TailSummary,
 };
 pub use scan::snapshot::LogSnapshot;
-#[doc(hidden)]
 pub use segment::reader::segment_outline;
 pub use store::{LogStore, LogStoreStats};
 pub use stream::LogStream;
 pub use transfer::portable::PortableSegment;
 pub use write::intake::AppendedRun;
-pub use write::push_keys::downgrade_push_keys;
 pub use write::writer::LogWriter;
 
 #[cfg(test)]

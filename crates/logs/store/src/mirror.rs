@@ -9,7 +9,6 @@ use strobe_journal::JournalPosition;
 
 impl LogStore {
     /// Returns the position after the last committed record, which is in file 0 until the store has a directory.
-    #[doc(hidden)]
     #[must_use]
     pub fn wal_end(&self) -> JournalPosition {
         lock(&self.shared.wal).end()
@@ -19,7 +18,6 @@ impl LogStore {
     ///
     /// # Errors
     /// The manifest cannot be read.
-    #[doc(hidden)]
     pub fn finished_files(&self) -> Result<Vec<PathBuf>, LogStoreError> {
         if self.wal_end().file == 0 {
             return Ok(Vec::new());

@@ -60,7 +60,8 @@ pub(crate) fn recover(
         return Ok(RecoveredStore::empty(dir));
     }
     dir.create_folders()?;
-    let RecoveredJournal { mut journal, damage } = Journal::recover(&dir.wal(), &mut |_, _| ())?;
+    let RecoveredJournal { mut journal, damage } =
+        Journal::recover(&dir.wal(), strobe_journal::ScanBounds::WIDE, &mut |_, _| ())?;
     if !has_version {
         dir.write_version()?;
     }

@@ -17,7 +17,7 @@ use crate::write::wal::Wal;
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
-use strobe_store::{DataGap, ExpiryLimit};
+use strobe_store::{ExpiryLimit, TimeRange};
 pub(crate) use strobe_wire::sync::lock;
 
 /// The open store.
@@ -35,7 +35,7 @@ pub(crate) struct SharedState {
     pub(crate) configuring: Mutex<()>,
     pub(crate) usage: Mutex<SpaceUsage>,
     pub(crate) evicted: Mutex<EvictedLines>,
-    pub(crate) gaps: Mutex<Vec<DataGap>>,
+    pub(crate) gaps: Mutex<Vec<TimeRange>>,
     pub(crate) indexes: IndexCache,
     pub(crate) counters: StoreCounters,
     pub(crate) expiry: ExpiryLimit,

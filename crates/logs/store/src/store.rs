@@ -24,7 +24,6 @@ pub struct LogStore {
 
 /// The store's figures. Counts of events begin when it is opened.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
 pub struct LogStoreStats {
     /// The size of the segments and the WAL.
     pub bytes: u64,
@@ -200,7 +199,6 @@ impl LogStore {
     }
 
     /// Returns the timestamp of the newest stored entry.
-    #[doc(hidden)]
     #[must_use]
     pub fn newest_ns(&self) -> Option<i64> {
         let view = self.shared.view();

@@ -2,8 +2,6 @@
 //!
 //! It is apart from LogQL because an agent needs it, and must not link a store.
 
-// Only Strobe's own programs use this crate, so its API may change in any release.
-#![doc(hidden)]
 #![deny(clippy::indexing_slicing)]
 
 pub mod decolorize;

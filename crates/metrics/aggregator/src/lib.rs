@@ -6,7 +6,6 @@
 //! ```
 //!
 //! The crate is internal to the broker: its API may change.
-#![doc(hidden)]
 
 pub mod config;
 pub mod output_series;

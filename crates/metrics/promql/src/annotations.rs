@@ -5,27 +5,18 @@ use crate::reduce::StepReducer;
 use crate::value::{Vector, number};
 use crate::version::PromQlVersion;
 
-/// Returns whether one of an engine's notes belongs among a response's warnings.
-#[must_use]
-pub fn is_warning(note: &str) -> bool {
-    note.starts_with("PromQL warning")
-}
-
 impl Evaluation<'_> {
     pub(crate) fn annotate_quantile(&self, phi_by_step: &[f64]) {
         if let Some(phi) = phi_by_step.iter().find(|phi| !(0.0..=1.0).contains(*phi)) {
-            self.annotate(&format!(
-                "warning: quantile value should be between 0 and 1, got {}",
-                number(*phi)
-            ));
+            self.warn(&format!("quantile value should be between 0 and 1, got {}", number(*phi)));
         }
     }
 
     pub(crate) fn annotate_ratio(&self, ratios: &[f64]) {
         if let Some(ratio) = ratios.iter().find(|ratio| ratio.abs() > 1.0) {
             let [ratio, cap] = [*ratio, ratio.signum()].map(number);
-            self.annotate(&format!(
-                "warning: ratio value should be between -1 and 1, got {ratio}, capping to {cap}"
+            self.warn(&format!(
+                "ratio value should be between -1 and 1, got {ratio}, capping to {cap}"
             ));
         }
     }
@@ -34,8 +25,8 @@ impl Evaluation<'_> {
         if let Some(bound) =
             vector.iter().map(|it| it.labels.value("le")).find(|it| it.parse::<f64>().is_err())
         {
-            self.annotate(&format!(
-                "warning: bucket label \"le\" is missing or has a malformed value of {bound:?}"
+            self.warn(&format!(
+                "bucket label \"le\" is missing or has a malformed value of {bound:?}"
             ));
         }
     }
@@ -48,15 +39,23 @@ impl Evaluation<'_> {
             ("quantile_over_time", [phi]) => self.annotate_quantile(phi),
             ("rate" | "increase", _) if !may_count => {
                 let suffixes = COUNTER_SUFFIXES.join("/");
-                self.annotate(&format!("info: metric might not be a counter, name does not end in {suffixes}: {metric:?}"));
+                self.inform(&format!(
+                    "metric might not be a counter, name does not end in {suffixes}: {metric:?}"
+                ));
             }
             _ => {}
         }
     }
 
-    fn annotate(&self, text: &str) {
+    fn warn(&self, text: &str) {
         if self.version == PromQlVersion::V3 {
-            self.notes.add(&format!("PromQL {text}"));
+            self.notes.warn(text);
+        }
+    }
+
+    fn inform(&self, text: &str) {
+        if self.version == PromQlVersion::V3 {
+            self.notes.inform(text);
         }
     }
 }

@@ -67,7 +67,6 @@ impl<'a> Deadline<'a> {
 
     /// Has every check of the deadline call `check_memory` too, on the thread that checks. Once that has failed, it
     /// fails until `forget_refusal` is called.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_memory_check(
         self,
@@ -78,7 +77,6 @@ impl<'a> Deadline<'a> {
     }
 
     /// Begins another evaluation, which may fit in memory although an earlier one did not.
-    #[doc(hidden)]
     pub fn begin_attempt(&self) {
         (self.forget_refusal)();
     }
@@ -87,7 +85,6 @@ impl<'a> Deadline<'a> {
     ///
     /// # Errors
     /// The query may not have that much memory.
-    #[doc(hidden)]
     pub fn check_memory(&self) -> Result<(), QueryError> {
         (self.check_memory)()
     }
@@ -99,7 +96,6 @@ impl<'a> Deadline<'a> {
     }
 
     /// Returns the time that the query is allowed in all.
-    #[doc(hidden)]
     #[must_use]
     pub fn ms_max(&self) -> u64 {
         self.ms_max

@@ -47,7 +47,7 @@ fn replace_by_stand_in(expr: &mut Expr, evaluation: &Evaluation<'_>) -> Result<b
     let value = match evaluation.eval(expr, StepGrid::once(0)) {
         Ok(ExpressionValue::Scalar(values)) if is_constant => values.first().copied(),
         // Limits are the installation's to set.
-        Ok(_) | Err(QueryError::Limit { .. }) => None,
+        Ok(_) | Err(QueryError::Limit { .. } | QueryError::Memory { .. }) => None,
         Err(error) => return Err(error),
     };
 

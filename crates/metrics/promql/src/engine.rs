@@ -68,7 +68,7 @@ pub enum QueryOutput {
 pub struct StandingAnswer {
     pub output: QueryOutput,
     /// What could not be read. If there is anything, `output` rests on a part of the data.
-    pub warnings: Vec<String>,
+    pub warnings: Vec<strobe_store::Note>,
 }
 
 impl QueryEngine {
@@ -110,7 +110,6 @@ impl QueryEngine {
 
     /// Keeps the series of each limited writer from deciding the results about others. This is no longer PromQL, and
     /// only for the queries of Strobe's own rules.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_owners(mut self, owners: SeriesOwners) -> Self {
         self.options.owners = owners;
@@ -118,14 +117,12 @@ impl QueryEngine {
     }
 
     /// Chooses the dialect of this engine, and of those made from it.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_version(self, version: PromQlVersion) -> Self {
         Self { version, ..self }
     }
 
     /// Sets how far an instant selector looks back. `None` stands for 5 minutes.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_lookback(mut self, lookback_ms: Option<i64>) -> Self {
         self.options.lookback_ms = lookback_ms;
@@ -133,7 +130,6 @@ impl QueryEngine {
     }
 
     /// Sets the step of a subquery that names none. `None` stands for one minute.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_subquery_step(mut self, step_ms: Option<i64>) -> Self {
         self.options.subquery_step_ms = step_ms;
@@ -141,35 +137,30 @@ impl QueryEngine {
     }
 
     /// Returns the dialect.
-    #[doc(hidden)]
     #[must_use]
     pub fn version(&self) -> PromQlVersion {
         self.version
     }
 
     /// Returns an engine whose results may be the parts of native histograms, for [`crate::regroup_histograms`].
-    #[doc(hidden)]
     #[must_use]
     pub fn returning_histograms(&self) -> Self {
         Self { returns_histograms: true, ..self.clone() }
     }
 
     /// Lets a range query reuse the steps of earlier ones. Each query then needs its own [`Self::for_query`].
-    #[doc(hidden)]
     #[must_use]
     pub fn with_result_cache(self, is_caching: bool) -> Self {
         Self { is_caching, ..self }
     }
 
     /// Returns about how many bytes the cached results take.
-    #[doc(hidden)]
     #[must_use]
     pub fn cached_bytes(&self) -> usize {
         self.results.bytes()
     }
 
     /// Returns whether this query's result consists of such parts.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_returned_histograms(&self) -> bool {
         self.notes.returns_histograms()
@@ -193,7 +184,6 @@ impl QueryEngine {
     }
 
     /// Returns whether this query's engine has other brokers to ask.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_peers(&self) -> bool {
         self.peer_selector.is_some()
@@ -240,8 +230,13 @@ impl QueryEngine {
         self.notes.all()
     }
 
+    /// Returns those of the notes that are of one of these kinds.
+    #[must_use]
+    pub fn notes_of(&self, kinds: &[crate::RemarkKind]) -> Vec<String> {
+        self.notes.of_kinds(kinds)
+    }
+
     /// Returns how many samples have been read since [`Self::for_query`].
-    #[doc(hidden)]
     #[must_use]
     pub fn samples_read(&self) -> u64 {
         self.notes.samples_read()

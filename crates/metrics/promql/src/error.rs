@@ -1,5 +1,6 @@
 //! The errors of a query.
 
+use crate::shortage::MemoryShortage;
 use strobe_store::StoreError;
 
 /// Why a query has no answer.
@@ -27,6 +28,14 @@ pub enum QueryError {
         max: u64,
         /// What the user can do about it.
         advice: &'static str,
+    },
+    /// The broker has no more memory for the query.
+    #[error("{}", shortage.explain(*max))]
+    Memory {
+        /// Why not.
+        shortage: MemoryShortage,
+        /// The limit that was reached, in bytes.
+        max: u64,
     },
     /// The query took too long.
     #[error(

@@ -234,8 +234,7 @@ fn histogram_quantile(call: &FunctionCall<'_>) -> Result<ExpressionValue, QueryE
     call.evaluation.annotate_buckets(&buckets);
     let quantiles = histogram::quantiles(&phi, &buckets);
     if quantiles.is_falling {
-        call.evaluation.notes.add(
-            "histogram_quantile: some buckets have lower counts than the buckets below them, so the \
+        call.evaluation.notes.add(crate::RemarkKind::Info, "histogram_quantile: some buckets have lower counts than the buckets below them, so the \
              higher count was used. Were histograms with different bounds summed?",
         );
     }

@@ -49,7 +49,6 @@ mod dry_run;
 mod eval;
 mod fold;
 mod group_folds;
-#[doc(hidden)]
 pub mod operators;
 mod runs;
 mod step_invariance;
@@ -94,11 +93,8 @@ mod deadline;
 mod memory;
 mod notes;
 
-mod deprecated;
-
 pub use calendar::CivilDate;
 pub use deadline::{CallerHandle, ClockReading, Deadline};
-#[doc(hidden)]
 pub use dry_run::check_evaluable;
 pub use engine::{QueryEngine, QueryOutput, StandingAnswer};
 pub use error::QueryError;
@@ -109,17 +105,13 @@ pub use parse::{parse, selector};
 pub use peers::{PeerSelection, PeerSelectionResult, PeerSelector, PeerStores};
 pub use scope::LabelScope;
 pub use series_labels::SeriesLabels;
-#[doc(hidden)]
 pub use shortage::MemoryShortage;
 pub use standing::StandingQuery;
-#[doc(hidden)]
 pub use syntax::operands;
 pub use value::{NAME, RawSeries, Sample, number};
-#[doc(hidden)]
 pub use {
-    annotations::is_warning,
     native_histograms::{HistogramSeries, regroup_histograms, regroup_histograms_in_order},
-    notes::is_approximation,
+    notes::RemarkKind,
     owners::{SeriesOwner, SeriesOwners},
     parse::prettify,
     patterns::{query_pattern_excess, query_patterns},

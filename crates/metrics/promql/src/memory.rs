@@ -94,8 +94,7 @@ impl QueryMemory {
 
 /// Returns whether a query has failed for the size of its own budget, or for that of the broker.
 pub(crate) fn is_out_of_memory(error: &QueryError) -> bool {
-    matches!(error, QueryError::Limit { name: MEMORY_SETTING, .. })
-        || crate::shortage::MemoryShortage::of(error).is_some()
+    matches!(error, QueryError::Limit { name: MEMORY_SETTING, .. } | QueryError::Memory { .. })
 }
 
 impl HeldBytes for SeriesLabels {

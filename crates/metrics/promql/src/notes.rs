@@ -1,32 +1,47 @@
 //! Remarks on a result that is complete but may surprise the user: Prometheus' "infos".
 
 use crate::read_plan::Tier;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The notes of one query, and how much it has read; clones share them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct QueryNotes {
-    notes: Arc<Mutex<BTreeSet<String>>>,
+    notes: Arc<Mutex<BTreeMap<String, RemarkKind>>>,
     /// Accessed with relaxed ordering, since no other data is published through it.
     samples_read: Arc<AtomicU64>,
     returns_histograms: Arc<AtomicBool>,
     is_uncacheable: Arc<AtomicBool>,
 }
 
-/// Returns whether one of an engine's notes says that rollups have answered in place of raw samples.
-#[must_use]
-pub fn is_approximation(note: &str) -> bool {
-    note.starts_with(APPROXIMATED)
+/// What one of an engine's notes is.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum RemarkKind {
+    /// It belongs among a response's warnings.
+    Warning,
+    /// It belongs among its infos.
+    Info,
+    /// An info that says that rollups have answered in place of raw samples.
+    Approximation,
 }
 
 impl QueryNotes {
-    pub(crate) fn add(&self, note: &str) {
+    pub(crate) fn add(&self, kind: RemarkKind, note: &str) {
         let mut notes = self.lock();
         if notes.len() < NOTES_MAX {
-            notes.insert(note.to_owned());
+            notes.insert(note.to_owned(), kind);
         }
+    }
+
+    /// Adds a warning, with Prometheus' prefix.
+    pub(crate) fn warn(&self, text: &str) {
+        self.add(RemarkKind::Warning, &format!("PromQL warning: {text}"));
+    }
+
+    /// Adds an info, with Prometheus' prefix.
+    pub(crate) fn inform(&self, text: &str) {
+        self.add(RemarkKind::Info, &format!("PromQL info: {text}"));
     }
 
     /// Says that a part of the result comes from rollups, and why.
@@ -36,7 +51,10 @@ impl QueryNotes {
             Tier::Minutes => "1-minute",
             Tier::Hours => "1-hour",
         };
-        self.add(&format!("{APPROXIMATED} {resolution} rollups: {reason}"));
+        self.add(
+            RemarkKind::Approximation,
+            &format!("{APPROXIMATED} {resolution} rollups: {reason}"),
+        );
     }
 
     /// Says that a part of the result comes from rollups, because raw samples begin only at `raw_from_ms`.
@@ -47,7 +65,7 @@ impl QueryNotes {
 
     /// Takes back what an attempt has said of its tiers, before the next one chooses others.
     pub(crate) fn forget_approximations(&self) {
-        self.lock().retain(|note| !is_approximation(note));
+        self.lock().retain(|_, kind| *kind != RemarkKind::Approximation);
     }
 
     pub(crate) fn forget_all(&self) {
@@ -55,7 +73,16 @@ impl QueryNotes {
     }
 
     pub(crate) fn all(&self) -> Vec<String> {
-        self.lock().iter().cloned().collect()
+        self.lock().keys().cloned().collect()
+    }
+
+    pub(crate) fn of_kinds(&self, kinds: &[RemarkKind]) -> Vec<String> {
+        let notes = self.lock();
+        notes
+            .iter()
+            .filter(|(_, kind)| kinds.contains(kind))
+            .map(|(text, _)| text.clone())
+            .collect()
     }
 
     pub(crate) fn set_returns_histograms(&self) {
@@ -73,7 +100,7 @@ impl QueryNotes {
 
     pub(crate) fn allow_caching(&self) -> bool {
         !self.is_uncacheable.load(Ordering::Relaxed)
-            && !self.lock().iter().any(|note| is_approximation(note))
+            && !self.lock().values().any(|kind| *kind == RemarkKind::Approximation)
     }
 
     pub(crate) fn add_samples_read(&self, samples: u64) {
@@ -84,7 +111,7 @@ impl QueryNotes {
         self.samples_read.load(Ordering::Relaxed)
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeSet<String>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, RemarkKind>> {
         self.notes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

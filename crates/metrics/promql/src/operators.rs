@@ -84,7 +84,6 @@ impl<'a> VectorOperators<'a> {
 
 impl LabelReplacement<'_> {
     /// Bounds the size of the new labels. Each `$1` can repeat the source, so nested calls multiply it.
-    #[doc(hidden)]
     #[must_use]
     pub fn added_bytes_max(&self, vector: &[StepSeries]) -> usize {
         let copies = self.replacement.matches('$').count();

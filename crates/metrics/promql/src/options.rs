@@ -5,7 +5,6 @@ use crate::owners::SeriesOwners;
 
 /// The options of an engine. The default reads the store as Prometheus would.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct ReadOptions {
     /// Series that are read instead of stored ones.
     pub overlay: Option<SeriesOverlay>,

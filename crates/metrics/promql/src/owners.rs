@@ -48,7 +48,6 @@ impl SeriesOwners {
     }
 
     /// Returns the writers' scopes.
-    #[doc(hidden)]
     #[must_use]
     pub fn scopes(&self) -> &[LabelScope] {
         &self.scopes

@@ -64,7 +64,6 @@ pub(crate) fn drop_compiled_patterns(expr: &mut Expr) {
 }
 
 /// Returns a sentence for the user if compiling the patterns of a PromQL or LogQL query would take too much memory.
-#[doc(hidden)]
 #[must_use]
 pub fn query_pattern_excess(text: &str) -> Option<String> {
     // A few patterns have limits of their own, so most queries need no estimate.

@@ -3,20 +3,19 @@
 use crate::deadline::Deadline;
 use crate::error::QueryError;
 use std::fmt::Debug;
-use std::panic::RefUnwindSafe;
 use std::sync::Arc;
 use strobe_store::{
     LabelMatcher, LabelQuestion, PageDepth, PeerParts, ScanLimits, Store, TimeRange,
 };
 
 /// The other stores of a cluster.
-pub trait PeerStores: Debug + Send + Sync + RefUnwindSafe {
+pub trait PeerStores: Debug + Send + Sync {
     /// Begins one query. Returns `None` if there is nobody to ask.
     fn begin_query(&self) -> Option<Arc<dyn PeerSelector>>;
 }
 
 /// Selects series at the other stores, for one query.
-pub trait PeerSelector: Debug + Send + Sync + RefUnwindSafe {
+pub trait PeerSelector: Debug + Send + Sync {
     /// Fetches what the others have of a selection. What is missing is noted as a warning of `store`.
     ///
     /// # Errors
@@ -29,7 +28,6 @@ pub trait PeerSelector: Debug + Send + Sync + RefUnwindSafe {
     ) -> Result<PeerSelectionResult, QueryError>;
 
     /// Notes as a warning of `store` what the cluster has lost of a range. [`Self::select`] does that by itself.
-    #[doc(hidden)]
     fn warn_of_losses(&self, _range: TimeRange, _store: &Store) {}
 
     /// Takes `question` to [`crate::QueryEngine::answer_standing`] of each of the others, and asks one again

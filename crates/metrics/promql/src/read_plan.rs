@@ -147,7 +147,7 @@ impl ScannedColumn<'_> {
                     && steps.count > 1
                     && steps.step_ms < step_ms;
                 if looks_into_rows && timeline.has_gaps(step_ms) {
-                    notes.add(GAPS_WITHIN_HOURS);
+                    notes.warn(GAPS_WITHIN_HOURS);
                 }
 
                 let values = reduce_rows(&timeline, leaf, meter)?;
@@ -293,5 +293,5 @@ const MINUTES_SPAN_MS_MIN: i64 = 2 * HOUR_MS;
 const HOURS_SPAN_MS_MIN: i64 = 12 * HOUR_MS;
 /// A window of so many rows is little changed by a part of one.
 const LONG_WINDOW_ROWS: i64 = 10;
-const GAPS_WITHIN_HOURS: &str = "PromQL warning: a series has gaps within some of its 1-hour rollups, and is taken to \
+const GAPS_WITHIN_HOURS: &str = "a series has gaps within some of its 1-hour rollups, and is taken to \
     exist during them, so a count of steps is too high; count_over_time and sum_over_time of the series itself are exact";

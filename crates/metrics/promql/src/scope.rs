@@ -73,7 +73,6 @@ impl LabelScope {
     }
 
     /// Returns whether a writer with this scope may store a series.
-    #[doc(hidden)]
     pub fn allows_writing<'a>(&self, label: impl Fn(&str) -> Option<&'a str>) -> bool {
         let is_reserved =
             || label(NAME).is_some_and(is_broker_metric) || label("job") == Some(CHECK_JOB);

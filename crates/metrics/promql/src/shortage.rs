@@ -17,31 +17,25 @@ impl MemoryShortage {
     /// Returns the error, given the limit that was reached.
     #[must_use]
     pub fn error(self, bytes_max: usize) -> QueryError {
-        let max = saturating_u64(bytes_max);
-        QueryError::Limit {
-            what: self.what(),
-            found: max.saturating_add(1),
-            name: if self == Self::OwnLimit {
-                "broker.logs.query_memory_max"
-            } else {
-                "broker.query_memory_total"
-            },
-            max,
-            advice: if self == Self::Contended {
-                "retry later, or narrow the query"
-            } else {
-                "use a shorter range or fewer series, or raise the limit"
-            },
-        }
+        QueryError::Memory { shortage: self, max: saturating_u64(bytes_max) }
     }
 
-    /// Reverses [`Self::error`], since [`QueryError`] is released and cannot get another variant.
-    #[must_use]
-    pub fn of(error: &QueryError) -> Option<Self> {
-        let QueryError::Limit { what, .. } = error else { return None };
-        [Self::OwnLimit, Self::WholeBudget, Self::Contended]
-            .into_iter()
-            .find(|it| it.what() == *what)
+    pub(crate) fn explain(self, max: u64) -> String {
+        let name = match self {
+            Self::OwnLimit => "broker.logs.query_memory_max",
+            Self::WholeBudget | Self::Contended => "broker.query_memory_total",
+        };
+        let advice = match self {
+            Self::Contended => "retry later, or narrow the query",
+            Self::OwnLimit | Self::WholeBudget => {
+                "use a shorter range or fewer series, or raise the limit"
+            }
+        };
+        format!(
+            "{}: {}, but the limit {name} is {max}; {advice}",
+            self.what(),
+            max.saturating_add(1)
+        )
     }
 
     fn what(self) -> &'static str {

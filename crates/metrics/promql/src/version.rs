@@ -3,7 +3,6 @@
 use std::str::FromStr;
 
 /// The major version of Prometheus whose results a query has.
-#[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum PromQlVersion {
     #[default]

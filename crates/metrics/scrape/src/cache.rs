@@ -5,7 +5,7 @@
 
 use crate::config::ScrapeJob;
 use crate::exposition::{ExpositionReader, ResponseError};
-use crate::label_limits::{LabelLimit, excess};
+use crate::label_limits::excess;
 use crate::target::ScrapeTarget;
 use foldhash::{HashMap, HashSet};
 use std::hash::Hash;
@@ -93,7 +93,6 @@ impl<K: Copy + Eq + Hash> SeriesCache<K> {
         job: &ScrapeJob,
         target: &ScrapeTarget,
         mut reader: ExpositionReader<'b>,
-        label_limit: LabelLimit<'_>,
         counts: &mut ScrapeCounts,
     ) -> Result<ScrapeContent<'b, K>, ResponseError> {
         let samples_max = job.limits.samples.unwrap_or(usize::MAX);
@@ -132,7 +131,7 @@ impl<K: Copy + Eq + Hash> SeriesCache<K> {
             });
             next = position.map_or(next, |at| at + 1);
             let new_line = || {
-                self.new_line(job, target, sample.series, bound, label_limit)
+                self.new_line(job, target, sample.series, bound)
                     .map(|line| CachedLine { hash, ..line })
                     .inspect_err(|_| counts.scraped += 1)
             };
@@ -186,7 +185,6 @@ impl<K: Copy + Eq + Hash> SeriesCache<K> {
         target: &ScrapeTarget,
         text: &[u8],
         bound: BoundLabel,
-        label_limit: LabelLimit<'_>,
     ) -> Result<CachedLine<K>, ResponseError> {
         // The label is last, where the translation of protobuf has put it.
         let part =
@@ -200,9 +198,7 @@ impl<K: Copy + Eq + Hash> SeriesCache<K> {
             Some(HistogramPart::Bucket(_)) => LineRole::HistogramBucket,
         };
         let fate = match job.series_labels(target, text, bound)? {
-            Some(labels) if excess(&labels, label_limit).is_none() => {
-                LineFate::Stored((self.key_of)(&labels))
-            }
+            Some(labels) if excess(&labels).is_none() => LineFate::Stored((self.key_of)(&labels)),
             Some(_) => LineFate::Oversized,
             None => LineFate::Dropped,
         };

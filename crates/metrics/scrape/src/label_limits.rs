@@ -1,20 +1,19 @@
 //! What the store can hold of the labels of a series.
 
+use strobe_wire::limits::SERIES_LABELS_MAX;
 use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, LABELS_MAX};
 use strobe_wire::schema::Labels;
 
-/// Returns the limit that a series with so many labels exceeds, as words that follow "more than".
-pub type LabelLimit<'a> = &'a dyn Fn(usize) -> Option<String>;
-
 /// Returns the limit that labels exceed, as words that follow "it has".
 #[must_use]
-pub fn excess(labels: &Labels, label_limit: LabelLimit<'_>) -> Option<String> {
+pub fn excess(labels: &Labels) -> Option<String> {
     if labels.0.iter().any(|(name, _)| name.len() > LABEL_NAME_BYTES_MAX) {
         Some(format!("a label name of more than {LABEL_NAME_BYTES_MAX} bytes"))
     } else if labels.0.iter().any(|(_, value)| value.len() > LABEL_VALUE_BYTES_MAX) {
         Some(format!("a label value of more than {LABEL_VALUE_BYTES_MAX} bytes"))
     } else {
-        label_limit(labels.0.len()).map(|limit| format!("more than {limit}"))
+        (labels.0.len() > SERIES_LABELS_MAX)
+            .then(|| format!("more than {SERIES_LABELS_MAX} labels"))
     }
 }
 

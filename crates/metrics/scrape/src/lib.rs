@@ -5,7 +5,6 @@
 //! ```
 //!
 //! Where versions of Prometheus differ, [`dialect::ScrapeDialect`] chooses. The crate is internal to the broker: its API may change.
-#![doc(hidden)]
 
 pub mod config;
 pub mod dialect;

@@ -73,7 +73,6 @@ impl ScraperRoster {
     }
 
     /// Returns whether this broker would scrape a target that all know, now or after the failure of up to two others.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_scraper_or_successor(&self, id: TargetId) -> bool {
         let responding = self.others.iter().filter(|(_, peer)| !peer.is_silent);

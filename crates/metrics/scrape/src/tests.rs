@@ -28,7 +28,6 @@ fn scrape(cache: &mut SeriesCache<char>, options: &str, body: &str) -> Result<[S
             job,
             &target,
             ExpositionReader::new(job, "", body.as_bytes()),
-            &|_| None,
             &mut ScrapeCounts::default(),
         )
         .map_err(|why| why.to_string())?;

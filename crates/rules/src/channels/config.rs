@@ -76,7 +76,6 @@ impl ChannelConfig {
     ///
     /// # Errors
     /// Names the key with which no mail can be sent.
-    #[doc(hidden)]
     pub fn check_mail_addresses(&self) -> Result<(), String> {
         if self.schema.name != "email" {
             return Ok(());

@@ -10,7 +10,6 @@
 
 /// One address, with the name that is shown for it.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct MailAddress {
     /// Without quotes, with its comments, and possibly empty.
     pub name: String,
@@ -21,7 +20,6 @@ pub struct MailAddress {
 
 /// Why a text is not a list of mail addresses.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum MailAddressError {
     #[error("the address is missing")]
     Empty,

@@ -15,9 +15,7 @@ mod schema;
 mod tests;
 
 pub use config::{ChannelConfig, RateLimit};
-#[doc(hidden)]
 pub use mail_address::{MailAddress, MailAddressError};
 pub use set::ChannelSet;
-#[doc(hidden)]
 pub use strobe_config::http_settings::HttpSettings;
 pub use strobe_config::keys::ChannelSettings;

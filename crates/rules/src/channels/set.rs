@@ -70,7 +70,8 @@ impl ChannelSet {
         }
 
         // A line that ends in CRLF would put a carriage return into a subject or a URL.
-        let text = text_file::decode(bytes.to_vec()).map_err(|why| FileProblem::new(name, why))?;
+        let text =
+            text_file::decode(&bytes).map_err(|why| FileProblem::new(name, why.to_string()))?;
         let text = text.replace("\r\n", "\n");
         self.library.add(TemplateSource { name, text: &text }).map_err(|error| match error {
             TemplateError::Parse { line, col, message, .. }

@@ -3,9 +3,7 @@
 mod adjustment;
 mod guide;
 
-#[doc(hidden)]
 pub use adjustment::{RuleAdjustment, RuleAdjustments};
-#[doc(hidden)]
 pub use guide::{GuideChart, GuideThreshold, RuleGuide};
 
 use crate::rule_file::RuleDefinition;
@@ -37,7 +35,6 @@ pub fn default_rule_file(disabled: &[String]) -> String {
 
 /// Returns the text of the default rules that say that other rules are blind, without those named in `disabled`. They
 /// stay on when the default rules are turned off.
-#[doc(hidden)]
 #[must_use]
 pub fn safeguard_rule_file(disabled: &[String]) -> String {
     let others = default_rule_names().into_iter().filter(|name| !SAFEGUARDS.contains(name));
@@ -56,10 +53,8 @@ pub(crate) fn is_heartbeat(rule: &RuleDefinition) -> bool {
 }
 
 /// The name of the alert in [`heartbeat_rule_file`].
-#[doc(hidden)]
 pub const HEARTBEAT_ALERT: &str = "Heartbeat";
 /// The rules of [`safeguard_rule_file`].
-#[doc(hidden)]
 pub const SAFEGUARDS: [&str; 3] = ["BrokerDiskFull", "ShardsWithoutOwner", "BrokerClockOff"];
 /// The name under which the default rule file is listed.
 pub const DEFAULT_RULES_NAME: &str = "default";

@@ -43,7 +43,6 @@ struct EndedAlert {
 
 impl AlertDispatcher {
     /// Sets the epoch that this dispatcher was restored in, and drops the timers if an earlier epoch has ignored them.
-    #[doc(hidden)]
     pub fn begin_epoch(&mut self, epoch: u64) {
         self.alert_timers.epoch = epoch;
         match &mut self.alert_timers.mark {
@@ -59,7 +58,6 @@ impl AlertDispatcher {
     }
 
     /// Returns the timers as the rules have left them, if that is known.
-    #[doc(hidden)]
     #[must_use]
     pub fn saved_timers(&self) -> Option<SavedTimers> {
         let TimerMark { saved_ms, is_complete, ref ended, .. } =
@@ -70,7 +68,6 @@ impl AlertDispatcher {
     }
 
     /// Applies changes of timers. Call it every few seconds, even with no changes, to record that the rules run.
-    #[doc(hidden)]
     pub fn save_timers(&mut self, changes: Vec<TimerChange>, now_ms: i64) {
         let mut is_changed = false;
         let mut just_ended = Vec::new();
@@ -104,7 +101,6 @@ impl AlertDispatcher {
     }
 
     /// Returns how many timers have no room among the records.
-    #[doc(hidden)]
     #[must_use]
     pub fn unsaved_timer_count(&self) -> usize {
         self.alert_timers.unsaved.len()

@@ -15,7 +15,6 @@ use std::collections::BTreeMap;
 
 impl AlertDispatcher {
     /// Returns the labels of a group's route, rendered for those of its alerts that are visible.
-    #[doc(hidden)]
     pub fn route_labels(
         &self,
         view: &GroupView<'_>,

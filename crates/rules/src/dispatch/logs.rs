@@ -21,7 +21,6 @@ pub struct HistoryEntry {
 
 /// An entry of the history as it is stored. As JSON it is one object, which reads as either type.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct HistoryRecord {
     /// The alert and its times.
     #[serde(flatten)]

@@ -28,7 +28,6 @@ impl AlertDispatcher {
     ///
     /// # Errors
     /// The silence is invalid, its id is unknown, or there are too many.
-    #[doc(hidden)]
     pub fn set_annotated_silence(
         &mut self,
         silence: AlertSilence,
@@ -47,7 +46,6 @@ impl AlertDispatcher {
     ///
     /// # Errors
     /// The silence is invalid, its id is unknown, or there are too many.
-    #[doc(hidden)]
     pub fn set_recurring_silence(
         &mut self,
         silence: AlertSilence,
@@ -64,7 +62,6 @@ impl AlertDispatcher {
 
     /// Returns the schedule of the silence with an id, if it recurs.
     #[must_use]
-    #[doc(hidden)]
     pub fn silence_schedule(&self, id: &str) -> Option<&SilenceSchedule> {
         self.silences.entries.get(&hash_key([id]))?.schedule.as_ref()
     }
@@ -109,7 +106,6 @@ impl AlertDispatcher {
 
     /// Returns the annotations of the silence with an id.
     #[must_use]
-    #[doc(hidden)]
     pub fn silence_annotations(&self, id: &str) -> Option<&LabelSet> {
         self.silences.entries.get(&hash_key([id])).map(|entry| &entry.annotations)
     }

@@ -16,7 +16,6 @@ use std::sync::Arc;
 impl AlertDispatcher {
     /// Returns what templates need besides a notification that is in flight.
     #[must_use]
-    #[doc(hidden)]
     pub fn notification_context(&self, notification_id: &str) -> NotificationContext {
         let message = self.in_flight.get(notification_id).and_then(|number| self.message(*number));
         message.map_or_else(NotificationContext::default, |message| NotificationContext {

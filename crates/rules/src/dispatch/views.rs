@@ -86,7 +86,6 @@ impl AlertDispatcher {
     }
 
     /// Returns whether an alert with these labels is silenced, and the other alerts about its subject are not.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_silenced_alone(&self, labels: &LabelSet) -> bool {
         if self.silences.matching(labels).is_empty() {
@@ -110,7 +109,6 @@ impl AlertDispatcher {
     }
 
     /// Returns the same with their last values.
-    #[doc(hidden)]
     pub fn history_records(&self) -> impl Iterator<Item = &HistoryRecord> {
         self.history.entries().values().rev()
     }
@@ -209,14 +207,12 @@ impl<'a> AlertView<'a> {
 
     /// Returns whether time intervals mute all of its routes now.
     #[must_use]
-    #[doc(hidden)]
     pub fn are_routes_muted(&self) -> bool {
         !self.tracked.groups.is_empty() && self.groups().all(|group| !group.muted_by().is_empty())
     }
 
     /// Returns whether a schedule mutes it: that of a silence, or those of its routes.
     #[must_use]
-    #[doc(hidden)]
     pub fn is_muted(&self) -> bool {
         self.are_routes_muted()
             || self.silenced_by().iter().any(|id| self.dispatcher.silence_schedule(id).is_some())
@@ -224,7 +220,6 @@ impl<'a> AlertView<'a> {
 
     /// Returns when it can be sent again; `None` if it can be now, or if its routes stay muted for over a week.
     #[must_use]
-    #[doc(hidden)]
     pub fn muted_until_ms(&self) -> Option<i64> {
         let AlertDispatcher { config, now_ms, .. } = self.dispatcher;
         let silences = self.silenced_by().into_iter().filter_map(|id| self.dispatcher.silence(id));

@@ -7,13 +7,13 @@ use crate::alert::RuleOrigin;
 use crate::rule_file::RuleDefinition;
 use serde::Serialize;
 use strobe_logql::syntax::ast::LogExpr;
-use strobe_logql::{Direction, GAP_WARNING, LogEngine, LogQueryError, PageQuery, ResultLine};
+use strobe_logql::{Direction, LogEngine, LogQueryError, PageQuery, ResultLine};
 use strobe_promql::{SeriesLabels, SeriesOwners};
+use strobe_store::Note;
 use strobe_wire::{foreign, utc};
 
 /// The lines behind an alert, and how to find all of them.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, schemars::JsonSchema)]
-#[non_exhaustive]
 pub struct LogExcerpt {
     /// The LogQL query that selects them.
     pub query: String,
@@ -28,7 +28,6 @@ pub struct LogExcerpt {
 
 /// One line of a [`LogExcerpt`].
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, schemars::JsonSchema)]
-#[non_exhaustive]
 pub struct ExcerptLine {
     pub time_ms: i64,
     /// Its beginning, without colours, and with line breaks and other control characters escaped.
@@ -48,7 +47,6 @@ impl LogExcerpt {
     }
 
     /// Like [`Self::of`], without the lines of the limited writers who cannot have caused the alert.
-    #[doc(hidden)]
     #[must_use]
     pub fn of_owned(
         rule: &RuleDefinition,
@@ -74,16 +72,24 @@ impl LogExcerpt {
         for start_ms in [from_ms, from_ms.saturating_sub(window_ms.max(LATE_MS_MAX))] {
             for query in &queries {
                 let own_lines = lines_outside(&foreign_scopes, query);
-                let outcome = excerpt.read(&own_lines, start_ms, engine, lines_max);
-
-                // Streams that only a filter leaves out were read, and their gaps are in the warning.
-                if own_lines.stages != query.stages {
-                    let time_ns = to_ns(start_ms)..i64::MAX;
-                    excerpt.warnings.retain(|warning| {
-                        warning != GAP_WARNING
-                            || may_have_gap_outside(&foreign_scopes, query, time_ns.clone(), engine)
+                let outcome =
+                    excerpt.read(&own_lines, start_ms, engine, lines_max).map(|mut notes| {
+                        // Streams that only a filter leaves out were read, and their gaps are in the warning.
+                        if own_lines.stages != query.stages {
+                            let time_ns = to_ns(start_ms)..i64::MAX;
+                            notes.retain(|note| {
+                                *note != Note::LinesLost
+                                    || may_have_gap_outside(
+                                        &foreign_scopes,
+                                        query,
+                                        time_ns.clone(),
+                                        engine,
+                                    )
+                            });
+                        }
+                        excerpt.warnings = notes.iter().map(Note::to_string).collect();
                     });
-                }
+
                 match outcome {
                     Ok(()) if excerpt.lines.is_empty() => continue,
                     // The link lacks the filters, which would name every other team.
@@ -116,13 +122,14 @@ impl LogExcerpt {
         format!("{external_url}/#/logs?q={query}&from={}&to={to_ms}", from_ms.max(&0))
     }
 
+    /// Takes the newest lines from `start_ms` on. Returns the warnings of the query.
     fn read(
         &mut self,
         log: &LogExpr,
         start_ms: i64,
         engine: &LogEngine<'_>,
         limit: usize,
-    ) -> Result<(), LogQueryError> {
+    ) -> Result<Vec<Note>, LogQueryError> {
         // The sender's clock may be ahead, so the range has no end.
         let start_ns = to_ns(start_ms);
         let query = &log.to_string();
@@ -130,14 +137,13 @@ impl LogExcerpt {
         let page = PageQuery { query, start_ns, end_ns: i64::MAX, limit, direction, after: None };
         let page = engine.page(&page)?;
 
-        self.warnings = page.warnings;
         let lines = page.lines.iter().rev().filter(|line| !line.marks.is_gap);
         self.lines = lines.map(ExcerptLine::of).collect();
         if let (Some(oldest), Some(newest)) = (self.lines.first(), self.lines.last()) {
             self.from_ms = self.from_ms.min(oldest.time_ms - MARGIN_MS);
             self.to_ms = self.to_ms.max(newest.time_ms + MARGIN_MS);
         }
-        Ok(())
+        Ok(page.warnings)
     }
 }
 

@@ -53,7 +53,7 @@ impl<'a> FileLanguage<'a> {
         Ok(Self { root, bytes, signs: OnceCell::new() })
     }
 
-    /// Whether the file has keys that brokers without log rules refuse.
+    /// Whether the file has keys that are for rules over logs.
     pub(crate) fn has_log_keys(&self) -> bool {
         FILE_KEYS.iter().any(|key| self.root.field(key).is_some())
     }
@@ -87,7 +87,7 @@ impl<'a> FileLanguage<'a> {
     fn find_signs(&self) -> LanguageSigns {
         // Only the tools for Loki's ruler write this key.
         let has_namespace = self.root.field("namespace").is_some();
-        let is_marked = text_file::decode(self.bytes.to_vec())
+        let is_marked = text_file::decode(&self.bytes)
             .is_ok_and(|text| text.lines().any(|line| line == LOKI_MARK));
         let mut signs = LanguageSigns { has_logql: has_namespace || is_marked, has_promql: false };
 

@@ -11,8 +11,9 @@ use std::ops::Range;
 use strobe_logql::syntax::ast::{
     Grouping, LabelFilterExpr, LogExpr, LogQlExpr, MetricExpr, Stage, VectorFunction,
 };
-use strobe_logql::{Direction, GAP_WARNING, LogEngine, LogQueryLimits, PageQuery};
+use strobe_logql::{Direction, LogEngine, LogQueryLimits, PageQuery};
 use strobe_promql::{LabelScope, NAME, SeriesLabels, SeriesOwners};
+use strobe_store::Note;
 use strobe_store::{LabelMatcher, MatchOp};
 
 /// Like [`query_logs`], with separate series for each owner. It is for the default rules, which aggregate only with
@@ -39,7 +40,11 @@ pub(crate) fn query_logs_by_owner(
     let mut answer = query_logs(engine, &expr.to_string(), at_ms)?;
 
     // A partial answer holds the alerts of every owner, so only gaps that no limited writer could have sent count.
-    if answer.partial_reason.as_deref() == Some(GAP_WARNING) {
+    if answer
+        .partial_reason
+        .as_ref()
+        .is_some_and(crate::rule_state::PartialReason::is_only_lost_lines)
+    {
         let has_unowned_gap = parts_of(&expr).into_iter().any(|part| {
             let MetricExpr::Range(range) = part else { return false };
             // A window includes its end, and not its start.
@@ -110,8 +115,9 @@ pub(super) fn may_have_gap_outside(
         direction: Direction::Backward,
         after: None,
     });
-    !page
-        .is_ok_and(|page| page.lines.is_empty() && page.warnings.iter().all(|it| it == GAP_WARNING))
+    !page.is_ok_and(|page| {
+        page.lines.is_empty() && page.warnings.iter().all(|note| *note == Note::LinesLost)
+    })
 }
 
 /// Adds `names` to every aggregation, and notes those that any of them lacked.

@@ -39,7 +39,7 @@ fn an_expression_that_is_valid_in_both_languages_follows_its_file() {
     let both = "record: a, expr: 'sum(rate({job=\"a\"}[5m]))'";
     let read = |rules: &[&str]| {
         let file = file_of(rules);
-        (file.groups[0].rules[0].is_logql(), file.warnings.len(), file.needs_log_support())
+        (file.groups[0].rules[0].is_logql(), file.warnings.len(), file.is_about_logs())
     };
     assert_eq!(read(&[both]), (false, 1, false), "as before there were rules over logs");
     assert_eq!(
@@ -67,7 +67,7 @@ fn an_expression_that_is_valid_in_both_languages_follows_its_file() {
     let flow = format!("---\n{{groups: [{{name: g, rules: [{{{both}}}]}}]}}\n...\n");
     for mut text in [block.to_owned(), flow] {
         assert!(!is_lokis(text.as_bytes()));
-        assert!(!RuleFile::parse_stored("a", text.as_bytes()).unwrap().needs_log_support());
+        assert!(!RuleFile::parse_stored("a", text.as_bytes()).unwrap().is_about_logs());
         mark_as_lokis(&mut text);
         let file = RuleFile::parse("a", text.as_bytes()).unwrap();
         assert!(file.groups[0].fits_ruler() && file.warnings.is_empty(), "{text}");
@@ -262,7 +262,7 @@ fn an_incomplete_answer_neither_fires_absence_nor_resolves_while_the_window_may_
         let source = |is_present: bool, why: Option<&str>| {
             let sample = RecordedSample { labels: SeriesLabels::default(), value: 1.0 };
             let samples = Vec::from_iter(is_present.then_some(sample));
-            FixedLogs(QueryAnswer { samples, partial_reason: why.map(str::to_owned) })
+            FixedLogs(QueryAnswer { samples, partial_reason: why.map(|why| why.to_owned().into()) })
         };
         state.evaluate(START_MS, &mut source(is_present[0], None));
         (1..300).find(|minute| {

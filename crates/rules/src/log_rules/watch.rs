@@ -13,6 +13,7 @@
 use super::owners::query_logs_by_owner;
 use super::{LATE_MS_MAX, to_ms, to_ns};
 use crate::rule_file::RuleDefinition;
+use crate::rule_state::PartialReason;
 use crate::rule_state::{QueryAnswer, RecordedSample};
 use std::collections::{BTreeMap, VecDeque};
 use strobe_logql::{LogEngine, ResultLine, TailQuery};
@@ -35,7 +36,7 @@ pub struct KeywordWatch {
     /// `None` if the next round has to scan.
     scanned_ms: Option<i64>,
     counts: BTreeMap<SeriesLabels, f64>,
-    partial_reason: Option<String>,
+    partial_reason: Option<PartialReason>,
     /// For each alert, oldest first. When a list is full, its oldest go, so the value is too low but the alert stays.
     arrivals: BTreeMap<SeriesLabels, VecDeque<UntimelyLine>>,
 }
@@ -49,7 +50,6 @@ struct UntimelyLine {
 
 impl KeywordWatch {
     /// Keeps the lines of these limited writers apart from others. It is for the default rules.
-    #[doc(hidden)]
     pub fn set_owners(&mut self, owners: SeriesOwners) {
         self.owners = owners;
     }
@@ -95,7 +95,7 @@ impl KeywordWatch {
         });
 
         let samples = counts.into_iter().map(|(labels, value)| RecordedSample { labels, value });
-        let partial_reason = self.partial_reason.clone().or(loss);
+        let partial_reason = self.partial_reason.clone().or_else(|| loss.map(PartialReason::from));
         Ok(QueryAnswer { samples: samples.collect(), partial_reason })
     }
 

@@ -70,7 +70,7 @@ impl AnnotationAuthors {
         let text = alert.annotations.value(name);
 
         // A query would give another result by now.
-        let mut query = |_: &str| Err(String::new());
+        let mut query = |_: &str| Err(strobe_go_template::RenderError::Invalid(""));
         let RuleSettings { external_url, external_labels, .. } = &self.settings;
         let mut context = TemplateContext::new(external_url, external_labels, 0, &mut query);
         let series = SeriesLabels::from_pairs(origin.series.0.clone());

@@ -34,7 +34,6 @@ mod markup_tests;
 mod tests;
 
 pub(crate) use crate::go_template::parser::TemplateSource;
-#[doc(hidden)]
 pub use authors::AnnotationAuthors;
 pub use data::{MessageInput, MessageLinks};
 pub(crate) use library::TemplateLibrary;

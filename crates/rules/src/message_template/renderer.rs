@@ -47,20 +47,17 @@ impl<'a> MessageRenderer<'a> {
 
     /// Adds the reason and the route's labels. Call it before anything is rendered.
     #[must_use]
-    #[doc(hidden)]
     pub fn with_context(self, context: NotificationContext) -> Self {
         Self { context, ..self }
     }
 
     /// Lets the authors of rules use markup in their annotations. Call it before anything is rendered.
     #[must_use]
-    #[doc(hidden)]
     pub fn with_authors(self, authors: AnnotationAuthors) -> Self {
         Self { authors, ..self }
     }
 
     /// Returns the labels of the route, without those whose templates fail.
-    #[doc(hidden)]
     pub fn route_labels(&self) -> LabelSet {
         if self.context.route_labels.0.is_empty() {
             return LabelSet::default();

@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 
 /// The lowest and highest value over all series, in equal slices of time. No spike that the rule saw is lost.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, schemars::JsonSchema)]
-#[non_exhaustive]
 pub struct RehearsedChart {
     /// When the first slice begins.
     pub start_ms: i64,

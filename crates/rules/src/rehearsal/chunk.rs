@@ -177,7 +177,7 @@ impl ChunkedQuery {
 
         let mut warnings = runner.log_warnings.borrow_mut();
         let room = WARNINGS_MAX.saturating_sub(warnings.len());
-        warnings.extend(response.warnings.into_iter().take(room));
+        warnings.extend(response.warnings.into_iter().take(room).map(String::from));
 
         let QueryData::Matrix(all) = response.data else { return Ok(Vec::new()) };
         let raw = |series: &ResultSeries| RawSeries {

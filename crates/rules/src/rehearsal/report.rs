@@ -12,7 +12,6 @@ use strobe_store::TimeRange;
 
 /// What the rules of a file would have done. Times are in ms since 1970.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, schemars::JsonSchema)]
-#[non_exhaustive]
 pub struct RehearsalReport {
     pub asked_from_ms: i64,
     /// Later than `asked_from_ms` if the data begins later, or if `is_shortened`.
@@ -37,7 +36,6 @@ pub struct RehearsalReport {
 
 /// What one alerting rule would have done.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, schemars::JsonSchema)]
-#[non_exhaustive]
 pub struct RehearsedRule {
     pub name: String,
     pub group: String,
@@ -66,7 +64,6 @@ pub struct RehearsedRule {
 
 /// One alert, from firing to resolved.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, schemars::JsonSchema)]
-#[non_exhaustive]
 pub struct RehearsedFiring {
     pub labels: LabelSet,
     pub starts_ms: i64,
@@ -78,7 +75,6 @@ pub struct RehearsedFiring {
 
 /// One message to one channel.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, schemars::JsonSchema)]
-#[non_exhaustive]
 pub struct RehearsedMessage {
     pub at_ms: i64,
     pub receiver: String,

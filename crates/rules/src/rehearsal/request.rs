@@ -10,18 +10,15 @@ use strobe_store::TimeRange;
 
 /// The rules to rehearse, and the installation to rehearse them in.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct RehearsalRequest<'a> {
     pub file: &'a RuleFile,
     pub engine: &'a QueryEngine,
     /// Without it, LogQL rules fail.
-    #[doc(hidden)]
     pub logs: Option<LogEngine<'a>>,
     pub range: TimeRange,
     /// Rules that stand unchanged in these files are left out.
     pub in_force: &'a [RuleFile],
     /// The installation's files, whose recording rules tell what a stored series stands for.
-    #[doc(hidden)]
     pub other_files: &'a [RuleFile],
     pub routing: Arc<RoutingConfig>,
     pub settings: RuleSettings,
@@ -40,7 +37,6 @@ pub struct RehearsalRequest<'a> {
 
 /// Why not even the newest part of the range could be rehearsed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum RehearsalError {
     /// The deadline has passed, or the caller has left.
     #[error(

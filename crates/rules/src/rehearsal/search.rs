@@ -12,7 +12,7 @@ use crate::log_rules::{to_ms, to_ns};
 use crate::rule_file::RuleKind;
 use std::collections::BTreeMap;
 use strobe_logql::{Direction, PageQuery};
-use strobe_promql::is_approximation;
+use strobe_promql::RemarkKind;
 use strobe_store::{PageDepth, TimeRange};
 
 /// Finds when the series of selectors begin. It asks only for names, and reads no samples.
@@ -77,8 +77,8 @@ pub fn rehearse(request: &RehearsalRequest<'_>) -> Result<RehearsalReport, Rehea
         (0 < outcome.alerts_refused)
             .then(|| format!("{} alerts exceeded the routing limits and are not included in any message.", outcome.alerts_refused)),
     ];
-    let approximations = request.engine.notes().into_iter().filter(|note| is_approximation(note));
-    let warnings = request.engine.store().warnings().into_iter();
+    let approximations = request.engine.notes_of(&[RemarkKind::Approximation]).into_iter();
+    let warnings = request.engine.store().warning_texts().into_iter();
     let warnings = warnings.chain(approximations).chain(outcome.log_warnings);
     Ok(RehearsalReport {
         asked_from_ms: asked.start_ms,

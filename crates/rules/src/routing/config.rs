@@ -30,7 +30,6 @@ pub struct RoutingConfig {
 impl RoutingConfig {
     /// Returns a copy by which nothing is sent. Every alert is muted, and resolutions wait in their queues.
     #[must_use]
-    #[doc(hidden)]
     pub fn paused(&self) -> Self {
         Self { is_paused: true, ..self.clone() }
     }
@@ -103,7 +102,6 @@ impl RoutingConfig {
 
     /// Adds the routes directly below the root of `other`, with their receivers. They take alerts besides this
     /// configuration's own routes, which they do not affect. A receiver whose name is taken is left out.
-    #[doc(hidden)]
     pub fn add_beside(&mut self, other: &Self) {
         for route in other.tree.routes.iter().skip(1) {
             let name = &route.receiver;
@@ -119,7 +117,6 @@ impl RoutingConfig {
 
     /// Returns the matchers of a receiver that came by [`Self::add_beside`].
     #[must_use]
-    #[doc(hidden)]
     pub fn added_filter(&self, receiver: &str) -> Option<&MatcherSet> {
         let mut routes = self.tree.beside.iter().map(|index| &self.tree.routes[*index]);
         routes.find(|route| route.receiver == receiver).map(|route| &route.matchers)
@@ -127,14 +124,12 @@ impl RoutingConfig {
 
     /// Returns whether a receiver or a rota has this name.
     #[must_use]
-    #[doc(hidden)]
     pub fn defines(&self, name: &str) -> bool {
         self.channels.has_receiver(name) || self.is_rota(name)
     }
 
     /// Returns the labels of a receiver, among which is its `name`.
     #[must_use]
-    #[doc(hidden)]
     pub fn receiver_labels(&self, name: &str) -> Option<&LabelSet> {
         self.receiver_labels.get(name)
     }
@@ -142,7 +137,6 @@ impl RoutingConfig {
     /// Returns a context for a message that has none from the dispatcher, such as a test. It has the labels of its
     /// alert's route to its receiver, or else of the first route to that receiver, or else of its alert's route.
     #[must_use]
-    #[doc(hidden)]
     pub fn context_of(&self, notification: &Notification) -> NotificationContext {
         let routes = &self.tree.routes;
         let taken = notification.alerts.first().map(|alert| self.tree.find(&alert.labels));

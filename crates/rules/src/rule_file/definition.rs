@@ -2,8 +2,8 @@
 
 use super::analysis::{ALERTS, ChartSubject, ExpressionFacts};
 use super::episode::{
-    AlertDeferral, DEFERRAL_KEY, END_KEY, EPISODE_KEYS, EndCondition, SHARE_KEY,
-    needs_episode_support, read_share,
+    AlertDeferral, DEFERRAL_KEY, END_KEY, EPISODE_KEYS, EndCondition, SHARE_KEY, has_episode_keys,
+    read_share,
 };
 use super::expected_absence::{ExpectedAbsence, GRACE_KEY, HOST_LABELS, NOT_ALWAYS_ON_KEY};
 use super::holding::AlertHolding;
@@ -13,8 +13,7 @@ use crate::log_rules::analysis::{LineSubject, chart_of, facts_of, parse_logql};
 use crate::log_rules::language::{FileLanguage, LANGUAGE_KEY, QueryLanguage};
 use crate::log_rules::{KeywordQuery, LOG_LINES_MAX};
 use crate::rule_kinds::{
-    CONDITION_KEYS, LOG_CONDITION_KEYS, ThresholdHysteresis, needs_form_support, parse_expression,
-    read_condition,
+    CONDITION_KEYS, LOG_CONDITION_KEYS, ThresholdHysteresis, parse_expression, read_condition,
 };
 use crate::rule_template::RuleTemplate;
 use crate::yaml::{FileProblem, YamlNode};
@@ -45,12 +44,10 @@ pub struct RuleDefinition {
     pub(super) language_warning: Option<&'static str>,
     /// Whether the condition was written as an expression.
     pub(super) has_expr: bool,
-    /// Whether a broker without log rules would refuse or misread the rule.
-    pub(super) needs_log_support: bool,
-    /// The same for a broker of version 0.1.1.
-    pub(super) needs_form_support: bool,
-    /// The same for a broker of version 0.1.2.
-    pub(super) needs_episode_support: bool,
+    /// Whether it is LogQL, or has keys that are for rules over logs.
+    pub(super) is_about_logs: bool,
+    /// Whether it or its group has `ends_when`, or one of the keys that go with that.
+    pub(super) has_episode_keys: bool,
     /// The least share of the time in which the condition of a pending alert must hold.
     pub(crate) for_share: f64,
     pub(crate) deferrals: Vec<AlertDeferral>,
@@ -90,28 +87,24 @@ struct ExpressionAnalysis {
 
 impl RuleDefinition {
     /// Returns whether the expression is LogQL.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_logql(&self) -> bool {
         self.language == QueryLanguage::LogQl
     }
 
     /// Returns whether there are log lines behind its alerts.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_lines(&self) -> bool {
         self.lines.is_some()
     }
 
     /// Returns how many of them a notification shows, if the rule says so.
-    #[doc(hidden)]
     #[must_use]
     pub fn log_lines(&self) -> Option<usize> {
         self.log_lines
     }
 
     /// Returns whether missing data can make the condition true.
-    #[doc(hidden)]
     #[must_use]
     pub fn can_fire_on_missing_data(&self) -> bool {
         self.facts.tests_absence || self.facts.tests_for_less
@@ -236,11 +229,8 @@ impl RuleDefinition {
             language,
             language_warning: choice.and_then(|choice| choice.warning),
             has_expr: expr.is_some(),
-            needs_log_support: has_log_keys
-                || file.has_log_keys()
-                || language == QueryLanguage::LogQl,
-            needs_form_support: needs_form_support(node) || node.field(EXCEPT_KEY).is_some(),
-            needs_episode_support: needs_episode_support(node, group),
+            is_about_logs: has_log_keys || file.has_log_keys() || language == QueryLanguage::LogQl,
+            has_episode_keys: has_episode_keys(node, group),
             for_share: 1.0,
             deferrals: Vec::new(),
             end: None,
@@ -305,7 +295,7 @@ impl RuleDefinition {
     /// Returns the rule as it was written, but without need of its group's definitions and times.
     fn standalone_form(&self, node: &YamlNode, group: &YamlNode) -> serde_json::Value {
         let mut form = node.to_json();
-        if !self.needs_episode_support {
+        if !self.has_episode_keys {
             return form;
         }
 

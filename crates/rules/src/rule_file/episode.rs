@@ -89,8 +89,8 @@ pub(super) fn read_share(node: &YamlNode) -> Result<Option<f64>, FileProblem> {
     })
 }
 
-/// Returns whether a broker of version 0.1.2 would refuse this rule or its group.
-pub(super) fn needs_episode_support(rule: &YamlNode, group: &YamlNode) -> bool {
+/// Returns whether a rule or its group has one of the keys of this module, or shared definitions.
+pub(super) fn has_episode_keys(rule: &YamlNode, group: &YamlNode) -> bool {
     let group_keys = [SHARE_KEY, DEFINITIONS_KEY, "keep_firing_for"];
     EPISODE_KEYS.iter().any(|key| rule.field(key).is_some())
         || group_keys.iter().any(|key| group.field(key).is_some())

@@ -68,7 +68,6 @@ impl RuleFile {
     ///
     /// # Errors
     /// Each other fault, with its line and column.
-    #[doc(hidden)]
     pub fn parse_stored(name: &str, bytes: &[u8]) -> Result<Self, RuleFileError> {
         Self::read(name, bytes, FileReader { is_lenient: true, ..FileReader::default() })
     }
@@ -85,7 +84,6 @@ impl RuleFile {
     }
 
     /// Returns the regular expressions that its rules keep between evaluations.
-    #[doc(hidden)]
     #[must_use]
     pub fn pattern_costs(&self) -> PatternCosts {
         let mut costs = PatternCosts::default();
@@ -96,25 +94,10 @@ impl RuleFile {
         costs
     }
 
-    /// Returns whether a broker from before log rules would refuse or misread the file.
-    #[doc(hidden)]
+    /// Returns whether the file has LogQL, or keys that are for rules over logs.
     #[must_use]
-    pub fn needs_log_support(&self) -> bool {
-        self.rules().any(|rule| rule.needs_log_support)
-    }
-
-    /// Returns whether a broker of version 0.1.1 would refuse the file.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn needs_form_support(&self) -> bool {
-        self.rules().any(|rule| rule.needs_form_support)
-    }
-
-    /// Returns whether a broker of version 0.1.2 would refuse the file.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn needs_episode_support(&self) -> bool {
-        self.rules().any(|rule| rule.needs_episode_support)
+    pub fn is_about_logs(&self) -> bool {
+        self.rules().any(|rule| rule.is_about_logs)
     }
 
     /// Returns the rules of all groups.

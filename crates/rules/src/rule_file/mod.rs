@@ -23,9 +23,6 @@ pub(crate) use expected_absence::{NOT_ALWAYS_ON_KEY, host_names};
 pub use file::{DEFAULT_INTERVAL_MS, FILE_BYTES_MAX, RuleFile, RuleFileError, RuleGroup};
 pub use form::form_to_yaml;
 pub(crate) use holding::AlertHolding;
-#[doc(hidden)]
 pub use recording_rules::RecordingRules;
-#[doc(hidden)]
 pub use resource::{ResourceError, RuleConfinement, resource_pattern_costs, rule_file_of_resource};
-#[doc(hidden)]
 pub use ruler::{RulerGroup, to_yaml};

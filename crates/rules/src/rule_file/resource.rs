@@ -51,7 +51,7 @@ pub fn rule_file_of_resource(
             why.problems.first().map_or_else(String::new, |first| first.message.clone()),
         )
     })?;
-    if file.needs_log_support() {
+    if file.is_about_logs() {
         return Err(ResourceError::Invalid("an expression is LogQL, and not PromQL".to_owned()));
     }
     Ok(text)

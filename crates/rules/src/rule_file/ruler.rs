@@ -67,14 +67,12 @@ impl RulerGroup {
 
 impl RuleGroup {
     /// Returns whether Loki's ruler could have this group.
-    #[doc(hidden)]
     #[must_use]
     pub fn fits_ruler(&self) -> bool {
         !self.rules.is_empty() && self.rules.iter().all(|rule| rule.is_logql() && rule.has_expr)
     }
 
     /// Returns the group with the keys that Loki knows.
-    #[doc(hidden)]
     #[must_use]
     pub fn ruler_form(&self) -> Value {
         json!({

@@ -24,17 +24,6 @@ pub(crate) fn read_condition(rule: &YamlNode) -> Result<CompiledCondition, FileP
     }
 }
 
-/// Returns whether a broker of version 0.1.1 would refuse the condition of this rule or part.
-pub(crate) fn needs_form_support(rule: &YamlNode) -> bool {
-    let mut conditions = CONDITION_KEYS.iter().filter_map(|key| rule.field(key));
-    let lists = ["all", "any", "none"]
-        .into_iter()
-        .filter_map(|key| rule.field("combination")?.list(key).ok());
-    rule.field("stopped").is_some()
-        || conditions.any(|condition| condition.field("where").is_some_and(YamlNode::is_list))
-        || lists.flatten().any(needs_form_support)
-}
-
 fn compile(node: &YamlNode) -> Result<CompiledCondition, FileProblem> {
     node.check_keys("a combination", &["all", "any", "none", "per"])?;
     let per = node.optional("per", label_list)?.unwrap_or_else(|| "instance".to_owned());

@@ -10,8 +10,6 @@ mod stopped;
 mod threshold;
 mod trend;
 
-pub(crate) use combination::{
-    CONDITION_KEYS, LOG_CONDITION_KEYS, needs_form_support, read_condition,
-};
+pub(crate) use combination::{CONDITION_KEYS, LOG_CONDITION_KEYS, read_condition};
 pub(crate) use condition::{ThresholdHysteresis, parse_expression};
 pub(crate) use metric::{add_matchers, alerts_named};

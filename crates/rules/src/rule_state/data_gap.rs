@@ -1,7 +1,7 @@
 //! Keeps track of how long a rule's answers have been partial. The waits for missing data are counted from that.
 
+use super::PartialReason;
 use super::data_outage::RESUME_MS;
-use super::source::QueryAnswer;
 use crate::rule_file::RuleDefinition;
 use std::collections::BTreeMap;
 
@@ -10,6 +10,8 @@ use std::collections::BTreeMap;
 pub(super) struct DataGap {
     /// When the newest of its causes began. A second broker takes other series with it, so the waits begin again.
     pub(super) since_ms: i64,
+    pub(super) cause: PartialReason,
+    /// The same, for people.
     pub(super) reason: String,
     began_ms: i64,
     /// Since when each broker has been missing, by its id.
@@ -18,18 +20,18 @@ pub(super) struct DataGap {
 
 impl DataGap {
     /// Returns the gap after one more partial answer.
-    pub(super) fn after(before: Option<&Self>, partial_reason: &str, now_ms: i64) -> Self {
+    pub(super) fn after(before: Option<&Self>, cause: PartialReason, now_ms: i64) -> Self {
         // The clock may have been set back.
         let or_now = |at_ms: Option<i64>| at_ms.map_or(now_ms, |at_ms| at_ms.min(now_ms));
         let began_ms = or_now(before.map(|gap| gap.began_ms));
 
         let missing_since = |id| or_now(before.and_then(|gap| gap.brokers.get(&id).copied()));
-        let ids = partial_reason.split(SEPARATOR).filter_map(missing_broker);
+        let ids = cause.broker_ids();
         let brokers = BTreeMap::from_iter(ids.map(|id| (id, missing_since(id))));
 
         let since_ms = brokers.values().copied().fold(began_ms, i64::max);
-        let reason = format!("the data is partial: {partial_reason}");
-        Self { since_ms, reason, began_ms, brokers }
+        let reason = format!("the data is partial: {cause}");
+        Self { since_ms, cause, reason, began_ms, brokers }
     }
 
     /// Returns whether no sample from before the gap counts for `rule` any longer.
@@ -48,26 +50,6 @@ impl DataGap {
     }
 }
 
-impl QueryAnswer {
-    /// Makes the reason out of a query's first warning, and those about other missing brokers.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_warnings(self, warnings: Vec<String>) -> Self {
-        let mut warnings = warnings.into_iter();
-        let partial_reason = warnings.next().map(|first| {
-            let about_brokers = warnings.filter(|warning| missing_broker(warning).is_some());
-            about_brokers.fold(first, |reason, warning| reason + SEPARATOR + &warning)
-        });
-        Self { partial_reason, ..self }
-    }
-}
-
-/// Returns the id in a warning such as `broker 2 (10.0.0.2:7000) is not connected`. Both query engines begin theirs so.
-fn missing_broker(warning: &str) -> Option<u64> {
-    warning.strip_prefix("broker ")?.split_once(" (")?.0.parse().ok()
-}
-
-const SEPARATOR: &str = "; ";
 /// A query's look-back. After it, no sample from before an outage is taken for a current one.
 pub(super) const SETTLE_MS: i64 = 300_000;
 /// By then a failed broker's copy answers, or its senders have moved to the others.

@@ -61,7 +61,6 @@ impl RuleGroupState {
     }
 
     /// Returns the hosts that a rule about lost hosts has an alert for, each with the labels of that alert.
-    #[doc(hidden)]
     pub fn lost_instances(&self) -> impl Iterator<Item = (&str, LabelSet)> {
         let rules = self.rules.iter().filter(|rule| rule.definition.reads(UP));
         rules
@@ -70,7 +69,6 @@ impl RuleGroupState {
     }
 
     /// Keeps a step of the wall clock from counting as time that has passed.
-    #[doc(hidden)]
     pub fn follow_clock_step(&mut self, step_ms: i64) {
         self.rules.iter_mut().for_each(|rule| rule.follow_clock_step(step_ms));
     }

@@ -75,8 +75,13 @@ impl RuleDataSource for SplitSource {
         let away = [is_other_away.then_some(1), (is_away && !is_trusted).then_some(2)]
             .into_iter()
             .flatten();
-        Ok(answer
-            .with_warnings(away.map(|id| format!("broker {id} (b:1) is not connected")).collect()))
+        Ok(answer.with_warnings(
+            away.map(|id| strobe_store::Note::BrokerMissing {
+                broker: strobe_store::NamedBroker { id, address: "b:1".to_owned() },
+                why: "is not connected".to_owned(),
+            })
+            .collect(),
+        ))
     }
 
     fn record(&mut self, samples: Vec<RecordedSample>, at_ms: i64) -> Result<(), String> {

@@ -83,8 +83,8 @@ impl<'a> LateSampleSearch<'a> {
         let follows_pause = pauses.iter().any(|pause| pause.ended_ago_ms < BACKLOG_MS);
         let has_pause_in_range =
             pauses.iter().any(|pause| pause.ended_ago_ms < rule.facts.window_ms);
-        let late_agent = round.source.late_notice().map(|notice| DataOutage {
-            reason: notice.to_owned(),
+        let late_agent = round.source.has_late_samples().then(|| DataOutage {
+            reason: strobe_store::Note::LateSamples.to_string(),
             length_ms: BACKLOG_MS,
             ended_ago_ms: 0,
         });

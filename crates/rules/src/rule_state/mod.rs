@@ -33,6 +33,7 @@ mod late_sample_tests;
 mod late_samples;
 #[cfg(test)]
 mod partial_data_tests;
+mod partial_reason;
 mod partial_recordings;
 mod recording;
 mod restore;
@@ -51,10 +52,9 @@ mod tests;
 mod unscraped_target_tests;
 
 pub use active_alert::ActiveAlert;
-#[doc(hidden)]
 pub use data_outage::DataOutage;
 pub use group::RuleGroupState;
-#[doc(hidden)]
+pub use partial_reason::PartialReason;
 pub use partial_recordings::PartialRecordings;
 pub use restore::InheritedState;
 pub use rule::RuleState;

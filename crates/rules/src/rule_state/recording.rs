@@ -214,7 +214,7 @@ impl RuleState {
     /// Returns whether a later answer lacks no more than the rule's own.
     fn is_as_complete(&self, later: &QueryAnswer) -> bool {
         let Some(why) = &later.partial_reason else { return true };
-        self.gap.as_ref().is_some_and(|gap| gap.reason.contains(why))
+        self.gap.as_ref().is_some_and(|gap| gap.cause.covers(why))
     }
 
     /// Gives the result of a recording rule its name and labels.

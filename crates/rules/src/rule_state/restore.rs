@@ -67,7 +67,6 @@ impl InheritedState {
     }
 
     /// Like [`Self::restore`], but `ALERTS_FOR_STATE` counts only if the saved timers may lack some.
-    #[doc(hidden)]
     pub fn restore_saved(
         firing: Vec<ReportedAlert>,
         saved: Option<SavedTimers>,

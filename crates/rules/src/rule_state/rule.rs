@@ -17,6 +17,7 @@ use crate::rule_template::{TemplateContext, sample_value};
 use gotmpl::Value;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
+use strobe_go_template::RenderError;
 use strobe_promql::{NAME, SeriesLabels, SeriesOwner, SeriesOwners};
 use strobe_wire::schema::STALE;
 
@@ -151,7 +152,7 @@ impl RuleState {
 
         let before = self.gap.take();
         self.gap =
-            answer.partial_reason.map(|why| DataGap::after(before.as_ref(), &why, round.now_ms));
+            answer.partial_reason.map(|why| DataGap::after(before.as_ref(), why, round.now_ms));
         Ok(answer.samples)
     }
 
@@ -179,7 +180,7 @@ impl RuleState {
 
         let EvaluationRound { now_ms, settings, .. } = *round;
         let mut query = |text: &str| {
-            let samples = round.query_for(rule, text)?.samples;
+            let samples = round.query_for(rule, text).map_err(RenderError::Arguments)?.samples;
             Ok(Value::List(
                 samples.iter().map(|sample| sample_value(&sample.labels, sample.value)).collect(),
             ))

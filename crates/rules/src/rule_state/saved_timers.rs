@@ -10,7 +10,6 @@ use strobe_promql::SeriesLabels;
 
 impl RuleGroupState {
     /// Returns the changes that set all timers.
-    #[doc(hidden)]
     pub fn timers(&self) -> impl Iterator<Item = TimerChange> {
         self.rules.iter().flat_map(|rule| {
             rule.alerts().filter(|alert| alert.has_timer()).map(|alert| rule.timer_change(alert))
@@ -18,7 +17,6 @@ impl RuleGroupState {
     }
 
     /// Returns what has happened to the timers since `before`, which is an earlier state of this group.
-    #[doc(hidden)]
     #[must_use]
     pub fn timer_changes_since(&self, before: &Self) -> Vec<TimerChange> {
         let mut changes = Vec::new();

@@ -1,5 +1,6 @@
 //! What rules are evaluated with: a source of data, and the settings of the installation.
 
+use super::PartialReason;
 use super::data_outage::DataOutage;
 use super::partial_recordings::PartialRecordings;
 use crate::labels::LabelSet;
@@ -20,7 +21,6 @@ pub trait RuleDataSource {
     ///
     /// # Errors
     /// Why there is no answer, as a sentence for the user.
-    #[doc(hidden)]
     fn query_logs(
         &mut self,
         _rule: &RuleDefinition,
@@ -47,55 +47,46 @@ pub trait RuleDataSource {
     }
 
     /// Returns whether an alert with these labels is silenced, and the other alerts about its subject are not.
-    #[doc(hidden)]
     fn is_silenced_alone(&mut self, _labels: &LabelSet) -> bool {
         false
     }
 
     /// Returns the recording rules in force, if they are known.
-    #[doc(hidden)]
     fn recording_rules(&mut self) -> Option<&RecordingRules> {
         None
     }
 
     /// Returns where recording rules note their doubts, if answers can be partial.
-    #[doc(hidden)]
     fn partial_recordings(&self) -> Option<Arc<PartialRecordings>> {
         None
     }
 
     /// Returns the recent times in which Strobe could not take in data.
-    #[doc(hidden)]
     fn outages(&mut self) -> &[DataOutage] {
         &[]
     }
 
     /// Returns the recent times after which senders had a backlog.
-    #[doc(hidden)]
     fn pauses(&mut self) -> Vec<DataOutage> {
         Vec::new()
     }
 
     /// Returns the latest failure of a broker whose copy answers for it, and may lack its last samples.
-    #[doc(hidden)]
     fn lossy_failure(&mut self) -> Option<DataOutage> {
         None
     }
 
     /// Returns the recent times in which a failed broker has left scrape targets without a scraper.
-    #[doc(hidden)]
     fn scrape_outages(&mut self) -> Vec<DataOutage> {
         Vec::new()
     }
 
-    /// Returns the reason if a query of the present rule has lacked samples that some agent still has.
-    #[doc(hidden)]
-    fn late_notice(&mut self) -> Option<&'static str> {
-        None
+    /// Returns whether a query of the present rule has lacked samples that some agent still has.
+    fn has_late_samples(&mut self) -> bool {
+        false
     }
 
     /// Returns the scopes of the limited writers, whose series hold back only their own alerts.
-    #[doc(hidden)]
     fn series_owners(&mut self) -> SeriesOwners {
         SeriesOwners::default()
     }
@@ -109,7 +100,7 @@ pub trait RuleDataSource {
 pub struct QueryAnswer {
     pub samples: Vec<RecordedSample>,
     /// What the answer lacks, if some of the data could not be read.
-    pub partial_reason: Option<String>,
+    pub partial_reason: Option<PartialReason>,
 }
 
 /// The value of one series at the time of an evaluation.
@@ -150,6 +141,11 @@ impl RuleSettings {
 }
 
 impl QueryAnswer {
+    /// Marks the answer as partial, if its query has warnings.
+    #[must_use]
+    pub fn with_warnings(self, warnings: Vec<strobe_store::Note>) -> Self {
+        Self { partial_reason: PartialReason::of(warnings), ..self }
+    }
     /// Takes the samples of a complete result. A number is one series without labels.
     ///
     /// # Errors

@@ -48,7 +48,7 @@ impl RuleDataSource for ScriptedSource {
             self.script = rest.to_owned();
             return Ok(QueryAnswer {
                 samples: Vec::new(),
-                partial_reason: Some("away".to_owned()),
+                partial_reason: Some("away".to_owned().into()),
             });
         }
         if self.script.contains("fails") || self.script.contains(&format!("{expression} errs")) {
@@ -72,7 +72,7 @@ impl RuleDataSource for ScriptedSource {
         };
         Ok(QueryAnswer {
             samples,
-            partial_reason: self.script.contains("partial").then(|| "away".to_owned()),
+            partial_reason: self.script.contains("partial").then(|| "away".to_owned().into()),
         })
     }
 

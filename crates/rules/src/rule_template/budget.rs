@@ -1,6 +1,7 @@
 //! Bounds the work of templates. It is counted in bytes read or written, so it bounds their memory too.
 
 use gotmpl::Value;
+use strobe_go_template::RenderError;
 
 /// The work that one template, and all templates of one evaluation of a rule, may still do.
 #[derive(Debug)]
@@ -19,23 +20,26 @@ impl TemplateBudget {
     }
 
     /// Pays for one step that handles `bytes`.
-    pub(super) fn spend(&mut self, bytes: usize) -> Result<(), String> {
+    pub(super) fn spend(&mut self, bytes: usize) -> Result<(), RenderError> {
         let work = bytes.saturating_add(STEP_WORK);
         self.template_left = self
             .template_left
             .checked_sub(work)
-            .ok_or("the template is too expensive to evaluate")?;
-        self.rule_left = self
-            .rule_left
-            .checked_sub(work)
-            .ok_or("the templates of this rule's alerts are too expensive to evaluate")?;
+            .ok_or(RenderError::TooExpensive("the template is too expensive to evaluate"))?;
+        self.rule_left = self.rule_left.checked_sub(work).ok_or(RenderError::TooExpensive(
+            "the templates of this rule's alerts are too expensive to evaluate",
+        ))?;
         Ok(())
     }
 
     /// Pays for reading all of a value. Parts can be shared, so a value may be far larger than its memory.
-    pub(super) fn spend_on(&mut self, value: &Value, depth: usize) -> Result<(), String> {
+    pub(super) fn spend_on(&mut self, value: &Value, depth: usize) -> Result<(), RenderError> {
         if VALUE_DEPTH_MAX < depth {
-            return Err(format!("a value nests deeper than {VALUE_DEPTH_MAX} levels"));
+            return Err(RenderError::Limit {
+                before: "a value nests deeper than",
+                max: VALUE_DEPTH_MAX,
+                after: "levels",
+            });
         }
 
         self.spend(value.as_str().map_or(0, str::len))?;

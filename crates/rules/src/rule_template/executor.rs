@@ -10,6 +10,7 @@ use gotmpl::parse::{Expr, ListNode, SmolStr};
 use gotmpl::{ToValue, Value, tmap};
 use std::collections::HashMap;
 use std::sync::Arc;
+use strobe_go_template::RenderError;
 use strobe_go_template::executor::{TemplateHost, TemplateVariable, execute};
 use strobe_promql::SeriesLabels;
 
@@ -45,7 +46,7 @@ impl<'a> TemplateContext<'a> {
         external_url: &'a str,
         external_labels: &'a LabelSet,
         now_ms: i64,
-        query: &'a mut dyn FnMut(&str) -> Result<Value, String>,
+        query: &'a mut dyn FnMut(&str) -> Result<Value, RenderError>,
     ) -> Self {
         let (budget, answers, patterns) = (TemplateBudget::new(), HashMap::new(), HashMap::new());
         let functions = FunctionState { external_url, now_ms, query, budget, answers, patterns };
@@ -86,15 +87,15 @@ impl<'a> TemplateContext<'a> {
 }
 
 impl<'t> TemplateHost<'t> for SeriesRenderer<'t, '_> {
-    fn spend(&mut self, bytes: usize) -> Result<(), String> {
+    fn spend(&mut self, bytes: usize) -> Result<(), RenderError> {
         self.functions.budget.spend(bytes)
     }
 
-    fn data(&mut self, _: &mut &[SmolStr]) -> Result<Value, String> {
+    fn data(&mut self, _: &mut &[SmolStr]) -> Result<Value, RenderError> {
         Ok(self.data.clone())
     }
 
-    fn call(&mut self, name: &str, arguments: &[Value]) -> Result<Value, String> {
+    fn call(&mut self, name: &str, arguments: &[Value]) -> Result<Value, RenderError> {
         self.functions.call(FunctionCall { name, arguments })
     }
 
@@ -103,23 +104,23 @@ impl<'t> TemplateHost<'t> for SeriesRenderer<'t, '_> {
         receiver: &Value,
         name: &str,
         arguments: &[Value],
-    ) -> Result<Value, String> {
+    ) -> Result<Value, RenderError> {
         let value = call_method(receiver, FunctionCall { name, arguments })?;
         self.spend(value.as_str().map_or(0, str::len)).map(|()| value)
     }
 
-    fn write_text(&mut self, text: &str) -> Result<(), String> {
+    fn write_text(&mut self, text: &str) -> Result<(), RenderError> {
         self.write(TextPiece::authored(text))
     }
 
-    fn write_value(&mut self, value: &Value) -> Result<(), String> {
+    fn write_value(&mut self, value: &Value) -> Result<(), RenderError> {
         // Printing builds the whole text in memory, so it is paid for first.
         self.functions.budget.spend_on(value, 0)?;
         self.write(TextPiece::inserted(&print_value(value)))
     }
 
     /// A string constant is the author's own text.
-    fn write_operand(&mut self, operand: &Expr, _: bool) -> Result<bool, String> {
+    fn write_operand(&mut self, operand: &Expr, _: bool) -> Result<bool, RenderError> {
         let Expr::String(_, text) = operand else { return Ok(false) };
         self.write_text(text).map(|()| true)
     }
@@ -130,10 +131,14 @@ impl<'t> TemplateHost<'t> for SeriesRenderer<'t, '_> {
 }
 
 impl SeriesRenderer<'_, '_> {
-    fn write(&mut self, piece: TextPiece<'_>) -> Result<(), String> {
+    fn write(&mut self, piece: TextPiece<'_>) -> Result<(), RenderError> {
         self.functions.budget.spend(piece.text.len())?;
         if TEXT_BYTES_MAX < self.output.as_str().len() + piece.text.len() {
-            return Err(format!("the text is longer than {TEXT_BYTES_MAX} bytes"));
+            return Err(RenderError::Limit {
+                before: "the text is longer than",
+                max: TEXT_BYTES_MAX,
+                after: "bytes",
+            });
         }
         self.output.push(piece);
         Ok(())

@@ -14,15 +14,16 @@ use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use strobe_formats::go_regex;
+use strobe_go_template::RenderError;
 
 /// What functions read and remember during one evaluation of a rule.
 pub(super) struct FunctionState<'a> {
     pub(super) external_url: &'a str,
     pub(super) now_ms: i64,
-    pub(super) query: &'a mut dyn FnMut(&str) -> Result<Value, String>,
+    pub(super) query: &'a mut dyn FnMut(&str) -> Result<Value, RenderError>,
     pub(super) budget: TemplateBudget,
     /// The alerts of a rule often ask the same, and match against the same patterns.
-    pub(super) answers: HashMap<String, Result<Value, String>>,
+    pub(super) answers: HashMap<String, Result<Value, RenderError>>,
     pub(super) patterns: HashMap<String, Arc<Regex>>,
 }
 
@@ -38,7 +39,7 @@ pub(super) fn is_function(name: &str) -> bool {
 }
 
 /// Reads a field or a label, or calls a method of a time or a duration.
-pub(super) fn call_method(receiver: &Value, call: FunctionCall<'_>) -> Result<Value, String> {
+pub(super) fn call_method(receiver: &Value, call: FunctionCall<'_>) -> Result<Value, RenderError> {
     let FunctionCall { name, arguments } = call;
     let result = match receiver {
         // A missing label is empty. A missing field of a sample is a mistake, as in `.labels`.
@@ -53,11 +54,14 @@ pub(super) fn call_method(receiver: &Value, call: FunctionCall<'_>) -> Result<Va
         Value::Uint(nanoseconds) => call_duration(nanoseconds.cast_signed(), name, arguments),
         _ => None,
     };
-    result.ok_or_else(|| format!("cannot evaluate .{name} of a {}", receiver.type_name()))
+    result.ok_or_else(|| RenderError::NoField {
+        name: name.to_owned(),
+        type_name: receiver.type_name(),
+    })
 }
 
 impl FunctionState<'_> {
-    pub(super) fn call(&mut self, call: FunctionCall<'_>) -> Result<Value, String> {
+    pub(super) fn call(&mut self, call: FunctionCall<'_>) -> Result<Value, RenderError> {
         // These take the same time for a list of any length.
         if !matches!(call.name, "first" | "len" | "and" | "or" | "not") {
             call.arguments.iter().try_for_each(|argument| self.budget.spend_on(argument, 0))?;
@@ -65,11 +69,13 @@ impl FunctionState<'_> {
 
         let converted = convert_calendar_values(call);
         let arguments = converted.as_deref().unwrap_or(call.arguments);
-        self.dispatch(FunctionCall { arguments, ..call })
-            .map_err(|why| format!("{}: {why}", call.name))
+        self.dispatch(FunctionCall { arguments, ..call }).map_err(|why| RenderError::InFunction {
+            name: call.name.to_owned(),
+            cause: Box::new(why),
+        })
     }
 
-    fn dispatch(&mut self, call: FunctionCall<'_>) -> Result<Value, String> {
+    fn dispatch(&mut self, call: FunctionCall<'_>) -> Result<Value, RenderError> {
         use Value::{Float, List, Map, String as Text};
         if let [Text(text)] = call.arguments
             && let Some(changed) = change_text(call.name, text)
@@ -104,12 +110,14 @@ impl FunctionState<'_> {
                 humanize::four_digits(number(value)?).to_value()
             }
             ("humanizeTimestamp" | "toTime", [value]) => {
-                humanize::timestamp(number(value)?)?.to_value()
+                humanize::timestamp(number(value)?).map_err(RenderError::Arguments)?.to_value()
             }
             ("toDuration", [value]) => {
                 Value::Uint(humanize::truncate(number(value)? * 1e9).cast_unsigned())
             }
-            ("parseDuration", [Text(text)]) => Float(duration::parse_ms(text)? as f64 / 1000.0),
+            ("parseDuration", [Text(text)]) => {
+                Float(duration::parse_ms(text).map_err(RenderError::Arguments)? as f64 / 1000.0)
+            }
             ("now", []) => Float(self.now_ms as f64 / 1000.0),
 
             ("match", [Text(pattern), Text(text)]) => {
@@ -138,7 +146,7 @@ impl FunctionState<'_> {
         })
     }
 
-    fn dispatch_go(&mut self, call: FunctionCall<'_>) -> Result<Value, String> {
+    fn dispatch_go(&mut self, call: FunctionCall<'_>) -> Result<Value, RenderError> {
         use Value::{Float, Map, String as Text};
         Ok(match (call.name, call.arguments) {
             ("print", values) => print_all(values).to_value(),
@@ -159,12 +167,15 @@ impl FunctionState<'_> {
             }
             (_, values) => {
                 let types: Vec<_> = values.iter().map(Value::type_name).collect();
-                return Err(format!("it cannot be called with ({})", types.join(", ")));
+                return Err(RenderError::Arguments(format!(
+                    "it cannot be called with ({})",
+                    types.join(", ")
+                )));
             }
         })
     }
 
-    fn query(&mut self, expression: &str) -> Result<Value, String> {
+    fn query(&mut self, expression: &str) -> Result<Value, RenderError> {
         if let Some(answer) = self.answers.get(expression) {
             return answer.clone();
         }
@@ -177,7 +188,7 @@ impl FunctionState<'_> {
         answer
     }
 
-    fn pattern(&mut self, pattern: &str) -> Result<Arc<Regex>, String> {
+    fn pattern(&mut self, pattern: &str) -> Result<Arc<Regex>, RenderError> {
         if let Some(regex) = self.patterns.get(pattern) {
             return Ok(Arc::clone(regex));
         }
@@ -185,7 +196,7 @@ impl FunctionState<'_> {
         self.budget.spend(QUERY_WORK)?;
         let regex =
             RegexBuilder::new(&go_regex::translate(pattern)?).size_limit(PATTERN_BYTES_MAX).build();
-        let regex = Arc::new(regex.map_err(|why| why.to_string())?);
+        let regex = Arc::new(regex.map_err(|why| RenderError::Arguments(why.to_string()))?);
         if self.patterns.len() < KEPT_PATTERNS_MAX {
             self.patterns.insert(pattern.to_owned(), Arc::clone(&regex));
         }
@@ -253,11 +264,15 @@ fn label<'a>(sample: &'a Value, name: &str) -> &'a str {
     sample.field("Labels").and_then(|labels| labels.field(name)?.as_str()).unwrap_or_default()
 }
 
-fn number(value: &Value) -> Result<f64, String> {
+fn number(value: &Value) -> Result<f64, RenderError> {
     match value {
-        Value::String(text) => text.parse().map_err(|_| format!("{text:?} is not a number")),
+        Value::String(text) => {
+            text.parse().map_err(|_| RenderError::Arguments(format!("{text:?} is not a number")))
+        }
         Value::Uint(nanoseconds) => Ok(nanoseconds.cast_signed() as f64 / 1e9),
-        other => other.as_float().ok_or_else(|| format!("a {} is not a number", other.type_name())),
+        other => other.as_float().ok_or_else(|| {
+            RenderError::Arguments(format!("a {} is not a number", other.type_name()))
+        }),
     }
 }
 

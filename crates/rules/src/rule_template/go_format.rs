@@ -6,6 +6,7 @@ use crate::go_template::float_format::print_float;
 use crate::go_template::go_time::format_duration;
 use gotmpl::{ToValue, Value};
 use std::sync::Arc;
+use strobe_go_template::RenderError;
 
 /// Returns what `{{ . }}` and `%v` print.
 pub(super) fn print_value(value: &Value) -> String {
@@ -37,7 +38,7 @@ pub(super) fn printf(
     format: &str,
     values: &[Value],
     budget: &mut TemplateBudget,
-) -> Result<String, String> {
+) -> Result<String, RenderError> {
     let (mut text, mut rest, mut unused) = (String::new(), format, values.iter());
     let mut is_reordered = false;
 
@@ -85,13 +86,13 @@ fn print_directive(
     verb: char,
     value: &Value,
     budget: &mut TemplateBudget,
-) -> Result<String, String> {
+) -> Result<String, RenderError> {
     // Rust's formatter panics beyond 65,535 digits, and the library adds some to what is asked for.
     if flags
         .split(|letter: char| !letter.is_ascii_digit())
         .any(|size| WIDTH_DIGITS_MAX < size.len())
     {
-        return Err(format!("%{flags}{verb} is too wide"));
+        return Err(RenderError::Arguments(format!("%{flags}{verb} is too wide")));
     }
     let format = |flags: &str, verb: char, value: Value| {
         call_builtin("printf", &[format!("%{flags}{verb}").to_value(), value])
@@ -135,7 +136,7 @@ fn print_with_type(value: &Value) -> String {
 }
 
 /// Calls one of Go's built-in functions. The library offers them only to templates, so one is made for the call.
-pub(super) fn call_builtin(name: &str, arguments: &[Value]) -> Result<Value, String> {
+pub(super) fn call_builtin(name: &str, arguments: &[Value]) -> Result<Value, RenderError> {
     let result = Arc::new(std::sync::OnceLock::new());
     let slot = Arc::clone(&result);
     let keep = Value::Function(Arc::new(move |values| {
@@ -147,7 +148,7 @@ pub(super) fn call_builtin(name: &str, arguments: &[Value]) -> Result<Value, Str
         (1..=arguments.len()).map(|index| format!(" (index . {index})")).collect();
     let data = Value::List([keep].into_iter().chain(arguments.iter().cloned()).collect());
     gotmpl::execute(&format!("{{{{{name}{operands} | call (index . 0)}}}}"), &data)
-        .map_err(|why| why.to_string())?;
+        .map_err(|why| RenderError::Arguments(why.to_string()))?;
     Ok(result.get().cloned().flatten().unwrap_or(Value::Nil))
 }
 

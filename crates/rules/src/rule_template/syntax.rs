@@ -7,6 +7,7 @@ use gotmpl::TemplateError;
 use gotmpl::parse::{Expr, ListNode, Node, PipeNode};
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
+use strobe_go_template::RenderError;
 
 /// The value of a label or an annotation, which is known to parse.
 #[derive(Clone, Debug)]
@@ -27,7 +28,7 @@ pub(super) struct TemplateTree {
 }
 
 impl RuleTemplate {
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, RenderError> {
         TemplateTree::parse(text)?;
         Ok(Self(Arc::new(LazyTemplate { text: text.into(), tree: OnceLock::new() })))
     }
@@ -62,15 +63,16 @@ impl RuleTemplate {
 }
 
 impl TemplateTree {
-    fn parse(text: &str) -> Result<Self, String> {
+    fn parse(text: &str) -> Result<Self, RenderError> {
         if TEXT_BYTES_MAX < text.len() {
-            return Err(format!(
+            return Err(RenderError::Syntax(format!(
                 "it has {} bytes; at most {TEXT_BYTES_MAX} are allowed",
                 text.len()
-            ));
+            )));
         }
-        let ParsedTemplate { body, definitions } =
-            TemplateSource { name: "", text }.parse().map_err(describe)?;
+        let ParsedTemplate { body, definitions } = TemplateSource { name: "", text }
+            .parse()
+            .map_err(|why| RenderError::Syntax(describe(why)))?;
 
         check_list(&body, &mut VARIABLES.iter().map(|(name, _)| *name).collect())?;
         for definition in &definitions {
@@ -90,7 +92,7 @@ fn describe(error: TemplateError) -> String {
     }
 }
 
-fn check_list<'t>(list: &'t ListNode, variables: &mut Vec<&'t str>) -> Result<(), String> {
+fn check_list<'t>(list: &'t ListNode, variables: &mut Vec<&'t str>) -> Result<(), RenderError> {
     for node in &list.nodes {
         match node {
             Node::List(inner) => check_list(inner, variables)?,
@@ -111,7 +113,7 @@ fn check_list<'t>(list: &'t ListNode, variables: &mut Vec<&'t str>) -> Result<()
     Ok(())
 }
 
-fn check_pipeline<'t>(pipe: &'t PipeNode, variables: &mut Vec<&'t str>) -> Result<(), String> {
+fn check_pipeline<'t>(pipe: &'t PipeNode, variables: &mut Vec<&'t str>) -> Result<(), RenderError> {
     for argument in pipe.commands.iter().flat_map(|command| &command.args) {
         check_argument(argument, variables)?;
     }
@@ -119,15 +121,15 @@ fn check_pipeline<'t>(pipe: &'t PipeNode, variables: &mut Vec<&'t str>) -> Resul
     Ok(())
 }
 
-fn check_argument<'t>(argument: &'t Expr, variables: &mut Vec<&'t str>) -> Result<(), String> {
+fn check_argument<'t>(argument: &'t Expr, variables: &mut Vec<&'t str>) -> Result<(), RenderError> {
     match argument {
         Expr::Identifier(_, name) if !is_function(name) => {
-            Err(format!("there is no function {name:?}"))
+            Err(RenderError::Syntax(format!("there is no function {name:?}")))
         }
         Expr::Variable(_, name, _) if name != "$" && !variables.contains(&name.as_str()) => {
-            Err(format!(
+            Err(RenderError::Syntax(format!(
                 "there is no variable {name}; a label is $labels.NAME, and the value is $value"
-            ))
+            )))
         }
         Expr::Pipe(_, pipe) => check_pipeline(pipe, variables),
         Expr::Chain(_, inner, _) => check_argument(inner, variables),

@@ -9,6 +9,7 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use serde_json::json;
 use std::collections::BTreeSet;
+use strobe_go_template::RenderError;
 use strobe_promql::{SeriesLabels, number};
 
 const LABELS: [(&str, &str); 4] = [
@@ -26,7 +27,7 @@ fn expand(text: &str, value: f64) -> String {
     let series =
         SeriesLabels::from_pairs(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())));
     let mut query = |text: &str| {
-        strobe_promql::parse(text).map_err(|why| why.to_string())?;
+        strobe_promql::parse(text).map_err(|why| RenderError::Arguments(why.to_string()))?;
         Ok(Value::List((text == "x").then(|| sample_value(&series, value)).into_iter().collect()))
     };
     let external_labels = LabelSet::from_iter([("site", "north")]);

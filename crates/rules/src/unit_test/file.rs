@@ -94,7 +94,6 @@ impl RuleTestFile {
     }
 
     /// Chooses the dialect in which its expressions and rules are evaluated.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_version(self, version: PromQlVersion) -> Self {
         Self { version, ..self }

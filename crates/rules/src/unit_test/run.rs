@@ -15,7 +15,6 @@ use strobe_store::Store;
 
 /// The result of a test file.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct RuleTestOutcome {
     /// How many checks passed.
     pub passed: usize,

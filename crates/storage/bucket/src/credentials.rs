@@ -122,7 +122,7 @@ impl CredentialCache {
             read(&format!("iam/security-credentials/{}", role.trim()))?
         } else {
             let endpoint = ContainerEndpoint::of(&self.sources.environment)?;
-            self.ask_container(&endpoint.ok_or_else(|| BucketError::Refused(NO_KEYS.to_owned()))?)?
+            self.ask_container(&endpoint.ok_or(BucketError::NoCredentials)?)?
         };
         let json: serde_json::Value = serde_json::from_str(&answer).unwrap_or_default();
         temporary_keys(&|name| json.get(name)?.as_str(), loaded_s)
@@ -192,7 +192,6 @@ impl CredentialSources {
     }
 
     /// Reads the file with the keys, if one is named, and says whether it can be used.
-    #[doc(hidden)]
     #[must_use]
     pub fn read_file(&self) -> Option<Result<(), BucketError>> {
         self.file.as_ref().map(|path| self.keys_in(path).map(drop))
@@ -315,4 +314,3 @@ const PASSING_CODES: [&str; 5] = [
 const RELOAD_S: i64 = 60;
 const TIMEOUT: Duration = Duration::from_secs(5);
 const METADATA_URL: &str = "http://169.254.169.254";
-const NO_KEYS: &str = "no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or --archive-credentials-file";

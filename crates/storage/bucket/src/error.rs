@@ -22,6 +22,11 @@ pub enum BucketError {
     /// Somebody has to change a setting, a right or a quota.
     #[error("{0}")]
     Refused(String),
+    /// No source of credentials is configured.
+    #[error(
+        "no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or --archive-credentials-file"
+    )]
+    NoCredentials,
     /// There is no such object.
     #[error("{0} is missing from the archive")]
     Missing(String),

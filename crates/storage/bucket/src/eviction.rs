@@ -177,7 +177,6 @@ impl FolderWriter {
 }
 
 /// Returns how many segments in a state directory are stubs.
-#[doc(hidden)]
 #[must_use]
 pub fn count_evicted(dir: &Path) -> usize {
     let files =

@@ -10,7 +10,6 @@
 //!
 //! [`FolderWriter`] uploads snapshots and evicts segments, [`PageReader`] reads evicted segments, and [`Download`]
 //! restores. Nothing here decodes or decrypts a file.
-#![doc(hidden)]
 
 mod container_endpoint;
 mod content;

@@ -13,7 +13,6 @@
 //!
 //! The origin drives everything. After any error it opens a new session, which learns what the holder really has.
 //! This crate reads no clock and has no sockets.
-#![doc(hidden)]
 
 mod error;
 mod files;

@@ -51,7 +51,12 @@ impl Pair {
     fn restart(&mut self) {
         self.journal = None;
         fs::create_dir_all(self.root.join("store/segments")).unwrap();
-        let found = Journal::recover(&self.root.join("store/wal"), &mut |_, _| ()).unwrap();
+        let found = Journal::recover(
+            &self.root.join("store/wal"),
+            strobe_journal::ScanBounds::WIDE,
+            &mut |_, _| (),
+        )
+        .unwrap();
         self.journal = Some(found.journal);
         let damaged = found.damage.iter().map(|_| StoreKind::Samples).collect();
         let run = self.number();
@@ -158,9 +163,13 @@ impl Pair {
         let mut bytes: Vec<u8> =
             segments(&clone).iter().flat_map(|path| fs::read(path).unwrap()).collect();
         assert_eq!(
-            Journal::recover(&clone.join("store/wal"), &mut |_, record| bytes.extend(record))
-                .unwrap()
-                .damage,
+            Journal::recover(
+                &clone.join("store/wal"),
+                strobe_journal::ScanBounds::WIDE,
+                &mut |_, record| bytes.extend(record)
+            )
+            .unwrap()
+            .damage,
             []
         );
         let numbers: BTreeSet<_> =

@@ -54,9 +54,17 @@ pub struct StoredFile {
     source: Option<Arc<dyn ColdSource>>,
 }
 
-// Released types that hold one have these traits. The source is only read from.
-impl std::panic::UnwindSafe for StoredFile {}
-impl std::panic::RefUnwindSafe for StoredFile {}
+#[derive(Debug, thiserror::Error)]
+#[error("{UNREADABLE}: {0}")]
+struct ArchiveReadError(io::Error);
+
+/// Returns whether an error, or one of its causes, is a failure to read from the archive.
+#[must_use]
+pub fn is_archive_failure(error: &(dyn std::error::Error + 'static)) -> bool {
+    let causes = std::iter::successors(Some(error), |error| error.source());
+    let mut inner = causes.filter_map(|cause| cause.downcast_ref::<io::Error>()?.get_ref());
+    inner.any(|error| error.is::<ArchiveReadError>())
+}
 
 impl StoredFile {
     /// Opens a segment.
@@ -99,7 +107,7 @@ impl StoredFile {
     /// Reads from offset `at` of the original.
     ///
     /// # Errors
-    /// An I/O operation failed. If that was in the archive, the text begins with [`UNREADABLE`].
+    /// An I/O operation failed. If that was in the archive, [`is_archive_failure`] says so.
     pub fn read_exact_at(&self, out: &mut [u8], at: u64) -> io::Result<()> {
         let Some(stub) = &self.stub else { return self.file.read_exact_at(out, at) };
         let end = at.saturating_add(out.len() as u64);
@@ -113,9 +121,9 @@ impl StoredFile {
         let source = self.source.as_ref().ok_or_else(|| io::Error::other("--archive is not set"));
         source.and_then(|source| source.read(stub, out, at)).map_err(|why| {
             // The kind must be none that a store takes for damage.
-            let text = format!("{UNREADABLE}: {why}");
-            FAILURE.set(Some(text.clone()));
-            io::Error::other(text)
+            let error = ArchiveReadError(why);
+            FAILURE.set(Some(error.to_string()));
+            io::Error::other(error)
         })
     }
 }

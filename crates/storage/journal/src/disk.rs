@@ -17,9 +17,6 @@ use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_disk::*;
-
 /// A call that is about to be made.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum DiskCall<'a> {
@@ -198,7 +195,6 @@ pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
 ///
 /// # Errors
 /// An I/O operation failed.
-#[doc(hidden)]
 pub fn replace(path: &Path, draft: &Path, bytes: &[u8]) -> io::Result<()> {
     let mut file = OutputFile::create(draft)?;
     file.write_all(bytes)?;
@@ -217,7 +213,6 @@ pub fn remove(path: &Path) -> io::Result<()> {
 }
 
 /// Removes a file or a directory, if it exists. A failure is logged with its `consequence`.
-#[doc(hidden)]
 pub fn remove_or_log(path: &Path, consequence: &str) {
     let removed = if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
     match removed {
@@ -255,7 +250,6 @@ pub fn free_bytes(path: &Path) -> io::Result<u64> {
 ///
 /// # Errors
 /// An I/O operation failed.
-#[doc(hidden)]
 pub fn quarter_shortfall_bytes(path: &Path) -> io::Result<u64> {
     // As in `df`, blocks that are reserved count neither as used nor as free.
     let stat = rustix::fs::statvfs(path)?;

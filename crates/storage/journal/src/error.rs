@@ -55,7 +55,38 @@ pub struct JournalDamage {
     /// The first byte that is not part of a valid record.
     pub offset: u64,
     /// What is wrong with it.
-    pub why: String,
+    pub why: DamageKind,
+}
+
+/// What is wrong with a file or a record.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum DamageKind {
+    /// The file has no bytes.
+    #[error("the file is empty; its contents are lost")]
+    EmptyFile,
+    /// The file is no journal.
+    #[error("the file does not start with the journal's magic number")]
+    NoMagic,
+    /// The file ends within a record's header.
+    #[error("torn: truncated record header")]
+    TornHeader,
+    /// The file ends within a record's payload.
+    #[error("torn: truncated record")]
+    TornRecord,
+    /// A record's length cannot be right.
+    #[error("corrupt: invalid record length")]
+    InvalidLength,
+    /// A record's checksum does not match.
+    #[error("corrupt: record CRC32C mismatch")]
+    WrongChecksum,
+}
+
+impl DamageKind {
+    /// Returns whether a crash can leave this. Such a record was never acknowledged.
+    #[must_use]
+    pub fn is_torn(self) -> bool {
+        matches!(self, Self::TornHeader | Self::TornRecord)
+    }
 }
 
 /// Returns a mapper that adds the action and path to an I/O error, and singles out a full disk.

@@ -64,17 +64,6 @@ impl Journal {
     /// The directory is locked or of another version, or an I/O operation failed.
     pub fn recover(
         dir: &Path,
-        visit: &mut dyn FnMut(u64, &[u8]),
-    ) -> Result<RecoveredJournal, JournalError> {
-        Self::recover_within(dir, ScanBounds::WIDE, visit)
-    }
-
-    /// Like [`Journal::recover`], with the given bounds on memory.
-    ///
-    /// # Errors
-    /// As [`Journal::recover`].
-    pub fn recover_within(
-        dir: &Path,
         bounds: ScanBounds,
         visit: &mut dyn FnMut(u64, &[u8]),
     ) -> Result<RecoveredJournal, JournalError> {
@@ -314,7 +303,6 @@ impl Journal {
     ///
     /// # Panics
     /// Something has been committed since the recovery.
-    #[doc(hidden)]
     pub fn skip_numbers_through(&mut self, used: u64) {
         assert!(self.file.is_none(), "no file has been started yet");
         self.active = self.active.max(used.saturating_add(1));
@@ -390,12 +378,14 @@ mod tests {
     fn read(dir: &Path) -> (Vec<Vec<u8>>, Vec<JournalDamage>) {
         let mut records = Vec::new();
         let damage =
-            Journal::recover(dir, &mut |_, record| records.push(record.to_vec())).unwrap().damage;
+            Journal::recover(dir, ScanBounds::WIDE, &mut |_, record| records.push(record.to_vec()))
+                .unwrap()
+                .damage;
         (records, damage)
     }
 
     fn write(dir: &Path, records: &[Vec<u8>]) {
-        let mut journal = Journal::recover(dir, &mut |_, _| ()).unwrap().journal;
+        let mut journal = Journal::recover(dir, ScanBounds::WIDE, &mut |_, _| ()).unwrap().journal;
         for record in records {
             journal.append(&[record]).unwrap();
         }
@@ -405,7 +395,8 @@ mod tests {
     #[test]
     fn what_is_committed_is_read_back_in_order_across_files() {
         let place = Place::new("order");
-        let mut journal = Journal::recover(&place.0, &mut |_, _| ()).unwrap().journal;
+        let mut journal =
+            Journal::recover(&place.0, ScanBounds::WIDE, &mut |_, _| ()).unwrap().journal;
         journal.append(&[b"a", b"b"]).unwrap();
         let first = journal.rotate().unwrap();
         journal.append(&[b"c"]).unwrap();
@@ -414,7 +405,8 @@ mod tests {
         drop(journal);
         let (records, damage) = read(&place.0);
         assert_eq!((records, damage), (vec![b"ab".to_vec(), b"c".to_vec()], vec![]));
-        let mut journal = Journal::recover(&place.0, &mut |_, _| ()).unwrap().journal;
+        let mut journal =
+            Journal::recover(&place.0, ScanBounds::WIDE, &mut |_, _| ()).unwrap().journal;
         journal.remove(first).unwrap();
         drop(journal);
         assert_eq!(read(&place.0).0, [b"c".to_vec()]);
@@ -424,7 +416,8 @@ mod tests {
     #[test]
     fn a_start_needs_no_room_and_numbers_go_on() {
         let place = Place::new("lazy");
-        let mut journal = Journal::recover(&place.0, &mut |_, _| ()).unwrap().journal;
+        let mut journal =
+            Journal::recover(&place.0, ScanBounds::WIDE, &mut |_, _| ()).unwrap().journal;
         journal.append(&[b"a"]).unwrap();
         let first = journal.rotate().unwrap();
         drop(journal);
@@ -435,7 +428,7 @@ mod tests {
             _ => disk::CallOutcome::Pass,
         });
         let RecoveredJournal { mut journal, damage } =
-            Journal::recover(&place.0, &mut |_, _| ()).unwrap();
+            Journal::recover(&place.0, ScanBounds::WIDE, &mut |_, _| ()).unwrap();
         assert_eq!(damage, []);
         let last = journal.rotate().unwrap();
         journal.append(&[b"b"]).unwrap();
@@ -446,7 +439,8 @@ mod tests {
         disk::watch(|_| disk::CallOutcome::Pass);
         drop(journal);
         // All is removed that may be, and still what is new comes behind it.
-        let mut journal = Journal::recover(&place.0, &mut |_, _| ()).unwrap().journal;
+        let mut journal =
+            Journal::recover(&place.0, ScanBounds::WIDE, &mut |_, _| ()).unwrap().journal;
         assert!(last < journal.active(), "{last} {}", journal.active());
         journal.append(&[b"c"]).unwrap();
         journal.commit().unwrap();
@@ -460,7 +454,8 @@ mod tests {
     #[test]
     fn numbers_go_on_behind_a_first_commit_that_failed() {
         let place = Place::new("count");
-        let mut journal = Journal::recover(&place.0, &mut |_, _| ()).unwrap().journal;
+        let mut journal =
+            Journal::recover(&place.0, ScanBounds::WIDE, &mut |_, _| ()).unwrap().journal;
         journal.append(&[b"a"]).unwrap();
         let sealed = journal.rotate().unwrap();
         journal.remove(sealed).unwrap();
@@ -475,7 +470,7 @@ mod tests {
         }
         disk::watch(|_| disk::CallOutcome::Pass);
         drop(journal);
-        let journal = Journal::recover(&place.0, &mut |_, _| ()).unwrap().journal;
+        let journal = Journal::recover(&place.0, ScanBounds::WIDE, &mut |_, _| ()).unwrap().journal;
         assert!(sealed < journal.active(), "{sealed} {}", journal.active());
     }
 
@@ -484,7 +479,8 @@ mod tests {
     #[test]
     fn a_sync_that_failed_is_not_asked_for_again() {
         let place = Place::new("sync");
-        let mut journal = Journal::recover(&place.0, &mut |_, _| ()).unwrap().journal;
+        let mut journal =
+            Journal::recover(&place.0, ScanBounds::WIDE, &mut |_, _| ()).unwrap().journal;
         journal.append(&[b"a"]).unwrap();
         journal.commit().unwrap();
         let first = file_path(&place.0, journal.active());
@@ -517,12 +513,12 @@ mod tests {
     #[test]
     fn a_second_process_and_another_version_are_refused() {
         let place = Place::new("lock");
-        let journal = Journal::recover(&place.0, &mut |_, _| ()).unwrap().journal;
-        let second = Journal::recover(&place.0, &mut |_, _| ());
+        let journal = Journal::recover(&place.0, ScanBounds::WIDE, &mut |_, _| ()).unwrap().journal;
+        let second = Journal::recover(&place.0, ScanBounds::WIDE, &mut |_, _| ());
         assert!(matches!(second, Err(JournalError::Locked { .. })));
         drop(journal);
         fs::write(place.0.join("version"), "strobe journal 9\n").unwrap();
-        let other = Journal::recover(&place.0, &mut |_, _| ()).unwrap_err();
+        let other = Journal::recover(&place.0, ScanBounds::WIDE, &mut |_, _| ()).unwrap_err();
         assert!(other.to_string().contains("strobe journal 9"), "{other}");
     }
 
@@ -533,7 +529,7 @@ mod tests {
             let place = Place::new("torn-version");
             fs::create_dir_all(&place.0).unwrap();
             fs::write(place.0.join("version"), torn).unwrap();
-            drop(Journal::recover(&place.0, &mut |_, _| ()).unwrap());
+            drop(Journal::recover(&place.0, ScanBounds::WIDE, &mut |_, _| ()).unwrap());
             assert_eq!(fs::read_to_string(place.0.join("version")).unwrap(), "strobe journal 1\n");
         }
     }

@@ -20,7 +20,6 @@
 //! After a failed sync the contents of the disk are unknown, and the kernel reports the failure only once.
 //! The file is therefore abandoned at its last synced length, and the next commit begins another.
 
-#[doc(hidden)]
 pub mod cold;
 mod directory;
 pub mod disk;
@@ -39,10 +38,8 @@ mod scan;
 mod tail;
 mod uring;
 
-mod deprecated;
-
 pub use directory::free_bytes;
-pub use error::{JournalDamage, JournalError};
+pub use error::{DamageKind, JournalDamage, JournalError};
 pub use failpoint::PlantedBug;
 #[cfg(feature = "plant")]
 pub use failpoint::plant;
@@ -52,6 +49,3 @@ pub use rewrite::FileRewrite;
 pub use scan::{ScanBounds, VisitFlow};
 pub use tail::{JournalPosition, first, read_between};
 pub use uring::{CommitMethod, try_uring};
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_root::*;

@@ -1,5 +1,6 @@
 //! Reads one file of records with a bounded buffer, skipping whatever is damaged.
 
+use crate::error::DamageKind;
 use crate::error::{JournalDamage, JournalError};
 use crate::record::{HEADER_BYTES, MAGIC, RECORD_BYTES_MAX, crc};
 use std::fs::File;
@@ -36,7 +37,7 @@ enum ScannedItem {
     /// A valid record with a payload of this length.
     Record(usize),
     End,
-    Broken(&'static str),
+    Broken(DamageKind),
 }
 
 /// Calls `visit` with each valid record, in order. Returns their number.
@@ -53,9 +54,9 @@ pub(crate) fn scan(
     if window.fill(MAGIC.len())?.starts_with(&MAGIC) {
         window.at += MAGIC.len();
     } else if window.rest().is_empty() {
-        damage.push(window.damage("the file is empty; its contents are lost"));
+        damage.push(window.damage(DamageKind::EmptyFile));
     } else {
-        damage.push(window.damage("the file does not start with the journal's magic number"));
+        damage.push(window.damage(DamageKind::NoMagic));
     }
 
     let mut records = 0;
@@ -114,10 +115,11 @@ impl ReadWindow<'_> {
                     self.at += HEADER_BYTES + length;
 
                     // A crash tears only the end of a file. Here, a damaged length has pointed beyond it.
-                    if let Some(place) =
-                        damage.last_mut().filter(|place| broken && place.why == TORN_RECORD)
+                    if let Some(place) = damage
+                        .last_mut()
+                        .filter(|place| broken && place.why == DamageKind::TornRecord)
                     {
-                        INVALID_LENGTH.clone_into(&mut place.why);
+                        place.why = DamageKind::InvalidLength;
                     }
                     broken = false;
                     if flow == VisitFlow::Stop {
@@ -127,8 +129,12 @@ impl ReadWindow<'_> {
                 ScannedItem::End => return Ok(()),
                 ScannedItem::Broken(why) => {
                     if !broken {
-                        let is_whole = why == TORN_RECORD && self.rest_is_one_record();
-                        damage.push(self.damage(if is_whole { INVALID_LENGTH } else { why }));
+                        let is_whole = why == DamageKind::TornRecord && self.rest_is_one_record();
+                        damage.push(self.damage(if is_whole {
+                            DamageKind::InvalidLength
+                        } else {
+                            why
+                        }));
                     }
                     broken = true;
 
@@ -183,36 +189,32 @@ impl ReadWindow<'_> {
         }
 
         let Some((&length, tail)) = rest.split_first_chunk::<4>() else {
-            return Ok(ScannedItem::Broken("torn: truncated record header"));
+            return Ok(ScannedItem::Broken(DamageKind::TornHeader));
         };
         let Some(&wanted) = tail.first_chunk::<4>() else {
-            return Ok(ScannedItem::Broken("torn: truncated record header"));
+            return Ok(ScannedItem::Broken(DamageKind::TornHeader));
         };
 
         // Check the length before reading, so that a corrupt one cannot inflate the buffer.
         let bytes = u32::from_le_bytes(length) as usize;
         if bytes == 0 || self.bounds.record_bytes_max < bytes {
-            return Ok(ScannedItem::Broken(INVALID_LENGTH));
+            return Ok(ScannedItem::Broken(DamageKind::InvalidLength));
         }
         let rest = self.fill(HEADER_BYTES + bytes)?;
         let Some(payload) = rest.get(HEADER_BYTES..HEADER_BYTES + bytes) else {
-            return Ok(ScannedItem::Broken(TORN_RECORD));
+            return Ok(ScannedItem::Broken(DamageKind::TornRecord));
         };
 
         if crc(length, payload) != u32::from_le_bytes(wanted) {
-            return Ok(ScannedItem::Broken("corrupt: record CRC32C mismatch"));
+            return Ok(ScannedItem::Broken(DamageKind::WrongChecksum));
         }
         Ok(ScannedItem::Record(bytes))
     }
 
-    fn damage(&self, why: &str) -> JournalDamage {
-        JournalDamage { path: self.path.into(), offset: self.offset(), why: why.to_owned() }
+    fn damage(&self, why: DamageKind) -> JournalDamage {
+        JournalDamage { path: self.path.into(), offset: self.offset(), why }
     }
 }
-
-/// Stores take a torn record for one that was never acknowledged, and warn of any other damage.
-const TORN_RECORD: &str = "torn: truncated record";
-const INVALID_LENGTH: &str = "corrupt: invalid record length";
 
 #[cfg(test)]
 mod tests {
@@ -229,7 +231,7 @@ mod tests {
             let mut damage = Vec::new();
             scan(&File::open(&path).unwrap(), &path, ScanBounds::WIDE, &mut damage, &mut |_| {})
                 .unwrap();
-            damage.first().map(|place| place.why.clone())
+            damage.first().map(|place| place.why.to_string())
         };
         let mut whole = MAGIC.to_vec();
         (0..3).for_each(|_| crate::record::put_record(&mut whole, 6, &[b"sample"]));

@@ -151,7 +151,7 @@ mod tests {
     fn a_reader_follows_the_writer_and_sees_nothing_uncommitted() {
         let dir = std::env::temp_dir().join(format!("journal-tail-{}", std::process::id()));
         drop(std::fs::remove_dir_all(&dir));
-        let mut journal = Journal::recover(&dir, &mut |_, _| ()).unwrap().journal;
+        let mut journal = Journal::recover(&dir, ScanBounds::WIDE, &mut |_, _| ()).unwrap().journal;
         let read = |from, through, bytes_max| {
             let mut found = Vec::new();
             let visit = &mut |record: &[u8]| found.push(record.to_vec());
@@ -194,7 +194,7 @@ mod tests {
     fn a_reader_finds_what_recovery_finds() {
         let dir = std::env::temp_dir().join(format!("journal-torn-{}", std::process::id()));
         drop(std::fs::remove_dir_all(&dir));
-        let mut journal = Journal::recover(&dir, &mut |_, _| ()).unwrap().journal;
+        let mut journal = Journal::recover(&dir, ScanBounds::WIDE, &mut |_, _| ()).unwrap().journal;
         for record in [b"a", b"b", b"c"] {
             journal.append(&[record]).unwrap();
         }
@@ -211,7 +211,8 @@ mod tests {
         let visit = &mut |record: &[u8]| found.push(record.to_vec());
         read_between(&dir, JournalPosition::default(), journal.synced(), 100, visit).unwrap();
         drop(journal);
-        Journal::recover(&dir, &mut |_, record| recovered.push(record.to_vec())).unwrap();
+        Journal::recover(&dir, ScanBounds::WIDE, &mut |_, record| recovered.push(record.to_vec()))
+            .unwrap();
         assert_eq!(found, [b"a", b"c", b"d"]);
         assert_eq!(found, recovered);
         std::fs::remove_dir_all(dir).unwrap();

@@ -10,6 +10,8 @@ pub struct StoreConfig {
     pub dir: PathBuf,
     /// How long raw samples are kept.
     pub raw_retention_ms: i64,
+    /// Whether older raw samples stay while there is room.
+    pub is_raw_retention_minimum: bool,
     /// How long 1 min rollups are kept.
     pub minute_retention_ms: i64,
     /// How long 1 h rollups are kept.
@@ -23,6 +25,8 @@ pub struct StoreConfig {
     /// Memory for unsealed rows; exceeding it starts a seal early. The caches of blocks may use 1.5 times as much.
     /// Unless it is below the default, it grows to 768 bytes for each active remote-write series.
     pub head_bytes_max: usize,
+    /// The memory that the process may use, or `None` for all that is available. It is read only at the opening.
+    pub memory_bytes: Option<u64>,
 }
 
 impl StoreConfig {
@@ -33,12 +37,14 @@ impl StoreConfig {
         Self {
             dir,
             raw_retention_ms: 7 * DAY_MS,
+            is_raw_retention_minimum: false,
             minute_retention_ms: 90 * DAY_MS,
             hour_retention_ms: 730 * DAY_MS,
             bytes_max: 20 << 30,
             wal_file_bytes: 64 << 20,
             free_bytes_min: 256 << 20,
             head_bytes_max: DEFAULT_HEAD_BYTES,
+            memory_bytes: None,
         }
     }
 

@@ -7,7 +7,6 @@ use std::sync::{Arc, Mutex};
 use strobe_wire::ids::{BootId, HostId};
 
 /// A moment before which series of a host may have ended without a stale marker.
-#[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct HostInterruption {
     pub host: HostId,
@@ -31,7 +30,6 @@ pub(crate) struct FrameContinuity {
 }
 
 /// A host that is not known to be up or down, or has only just been heard.
-#[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct AwaitedHost {
     pub host: HostId,

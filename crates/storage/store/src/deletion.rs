@@ -71,7 +71,6 @@ impl Store {
     ///
     /// # Errors
     /// A pattern is invalid, or the list holds but could not be saved.
-    #[doc(hidden)]
     pub fn set_deletions(&self, requests: &[SeriesDeletion]) -> Result<(), StoreError> {
         let former_revision = self.shared.deletions.list().revision;
         let saved = self.shared.deletions.change(|old| {
@@ -97,14 +96,12 @@ impl Store {
     }
 
     /// Returns whether that list has any.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_deletions(&self) -> bool {
         !self.shared.deletions.list().entries.is_empty()
     }
 
     /// Returns the ids of the deletions whose samples are in no segment.
-    #[doc(hidden)]
     #[must_use]
     pub fn purged_deletions(&self) -> Vec<u64> {
         let (list, segments) = (self.shared.deletions.list(), self.shared.segments());

@@ -162,7 +162,7 @@ pub fn block_round_trip(columns: u8, kinds: &[u8], rows: &[(u16, Vec<Option<u64>
         assert_eq!(bytes, encode(&meta, BlockContent::Rows(&wanted), &kinds, level), "same bytes");
         let opened = Block::open(BlockData::Memory(&bytes)).expect("what was encoded opens");
         assert!(opened.check().is_ok());
-        assert_eq!(decode_rows(&bytes).as_ref(), Ok(&wanted));
+        assert_eq!(decode_rows(&bytes).ok().as_ref(), Some(&wanted));
     }
 }
 
@@ -211,7 +211,8 @@ pub fn wal(ops: &[WalOp]) -> RecoveredLog {
     let mut rows = 0;
     {
         let RecoveredJournal { mut journal, .. } =
-            Journal::recover(&dir.join("wal"), &mut |_, _| ()).expect("a new directory opens");
+            Journal::recover(&dir.join("wal"), strobe_journal::ScanBounds::WIDE, &mut |_, _| ())
+                .expect("a new directory opens");
         for (seq, op) in ops.iter().enumerate() {
             rows += append(&mut journal, op, seq as u64);
         }

@@ -35,12 +35,14 @@ mod change_log;
 mod config;
 mod continuity;
 mod counts;
+mod decode_error;
 mod deletion;
 mod directory;
 mod error;
 mod expiry_limit;
 mod labels;
 mod names;
+mod note;
 mod notices;
 mod open;
 mod spare_state;
@@ -49,82 +51,61 @@ mod time_range;
 
 mod block;
 mod compact;
-#[doc(hidden)]
 pub mod encryption;
 mod read;
 pub mod redis;
-#[doc(hidden)]
 pub mod scan_threads;
 mod segment;
 mod wal;
 mod write;
 
-mod deprecated;
 #[cfg(any(fuzzing, feature = "fuzz"))]
 pub mod fuzz;
 
-#[doc(hidden)]
 pub use change_log::ChangeMark;
 pub use compact::limit_changes::RemovalEstimate;
-#[doc(hidden)]
 pub use compact::spare::RawHistory;
 pub use compact::worker::MaintenanceWorker;
 pub use config::StoreConfig;
-#[doc(hidden)]
 pub use continuity::{AwaitedHost, HostInterruption};
 pub use counts::{SegmentSummary, StoreCounts};
-#[doc(hidden)]
+pub use decode_error::DecodeError;
 pub use deletion::SeriesDeletion;
 pub use error::StoreError;
-#[doc(hidden)]
 pub use expiry_limit::ExpiryLimit;
-#[doc(hidden)]
 pub use labels::remote_id;
-#[doc(hidden)]
 pub use names::{SampleBatch, SeriesHandle};
-#[doc(hidden)]
-pub use notices::{CUT_CAUSE, DataGap, GAP_NOTICE, NamedBytes, RetentionCut};
+pub use note::{NamedBroker, Note};
+pub use notices::{NamedBytes, RetentionCut};
 pub use open::OpenedStore;
-#[doc(hidden)]
 pub use read::ended_series::{EndSearch, EndedSeries, SearchedHost};
 pub use read::handle::Store;
 pub use read::levels::Resolution;
-#[doc(hidden)]
 pub use read::matching::CompiledMatcher;
 pub use read::matching::{LabelMatcher, MatchOp, compile_pattern};
 pub use read::names::LabelQuestion;
 pub use read::page::{PageDepth, PageRequest};
-pub use read::page_format::{PageCursor, newest as newest_page};
+pub use read::page_format::{PageCursor, VERSION as PAGE_VERSION};
 pub use read::peer_parts::{PageSummary, PeerParts};
-#[doc(hidden)]
 pub use read::rollup_scan::RollupRow;
 pub use read::rollup_scan::RollupSeries;
 pub use read::scan_buffers::{ScanBuffers, ScanLimits};
 pub use read::selected_part::SelectedPart;
-#[doc(hidden)]
 pub use read::usage::{SeriesUsage, UsageEntry};
-#[doc(hidden)]
 pub use read::{follow::FollowedSelection, followed_part::FollowedPart};
 pub use segment::check::{CheckReport, SegmentReport, check};
-#[doc(hidden)]
 pub use segment::evicted::segment_outline;
 pub use segment::handover::{
     HiddenSegments, IncomingSegment, SegmentId, SegmentListing, SentSegment, WholeFrom,
 };
-#[doc(hidden)]
 pub use segment::missing::segments_lost_before_backup;
-#[doc(hidden)]
 pub use segment::repeats::find_repeated_rollups;
-#[doc(hidden)]
 pub use spare_state::HeldRetention;
 pub use time_range::TimeRange;
-#[doc(hidden)]
 pub use wal::backlog::BacklogFile;
 pub use wal::durability::Durability;
-#[doc(hidden)]
 pub use wal::follower::{FollowedChunk, FollowedSample, WalFollower};
 pub use wal::report::{DurableFrames, RecoveryReport};
-#[doc(hidden)]
 pub use write::name_sizes::{schema_bytes, staged_series_bytes};
 pub use write::samples::{HostSample, RemoteSeries};
 pub use write::writer::StoreWriter;

@@ -35,19 +35,8 @@ impl OpenedStore {
     /// # Errors
     /// The directory or the WAL cannot be opened, or another process has them open.
     pub fn open(config: StoreConfig, now_ms: i64) -> Result<Self, StoreError> {
-        Self::open_within(config, hugepage_config::available::memory_bytes(), now_ms)
-    }
-
-    /// Opens a store like [`Self::open`], for a process that may use `memory_bytes`.
-    ///
-    /// # Errors
-    /// As [`Self::open`].
-    #[doc(hidden)]
-    pub fn open_within(
-        config: StoreConfig,
-        memory_bytes: u64,
-        now_ms: i64,
-    ) -> Result<Self, StoreError> {
+        let memory_bytes =
+            config.memory_bytes.unwrap_or_else(hugepage_config::available::memory_bytes);
         let dir = config.dir.join(SEGMENTS_DIR);
         fs::create_dir_all(&dir).map_err(io_error("create the directory", &dir))?;
         let horizon = RetentionHorizon::load(&config.dir);
@@ -61,12 +50,13 @@ impl OpenedStore {
         let mut replay = WalReplay::new(Arc::clone(&shared));
         let wal_dir = shared.config().dir.join(WAL_DIR);
         let (mut unpacker, mut replayed) = (RecordUnpacker::new(&wal_dir), Ok(()));
-        let journal = Journal::recover(&wal_dir, &mut |number, stored| {
-            // Going on without a key could seal a segment that claims to cover the unread records.
-            if replayed.is_ok() {
-                replayed = replay.replay_stored(number, stored, &mut unpacker);
-            }
-        });
+        let journal =
+            Journal::recover(&wal_dir, strobe_journal::ScanBounds::WIDE, &mut |number, stored| {
+                // Going on without a key could seal a segment that claims to cover the unread records.
+                if replayed.is_ok() {
+                    replayed = replay.replay_stored(number, stored, &mut unpacker);
+                }
+            });
         let RecoveredJournal { mut journal, damage } = journal?;
         replayed.map_err(io_error("replay", &wal_dir))?;
 

@@ -7,10 +7,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 
 /// What the owner of a store allows beyond its limits. By default, nothing.
 ///
-/// The atomics are relaxed: `is_retention_minimum` is used under the lock of the limits, and the others publish nothing.
+/// The atomics are relaxed, since they publish nothing.
 #[derive(Debug, Default)]
 pub(crate) struct SpareState {
-    pub(crate) is_retention_minimum: AtomicBool,
     pub(crate) is_standalone: AtomicBool,
     /// What another disk that has a copy of the store lacks, until the next retention pass has made that room.
     pub(crate) copy_shortfall_bytes: AtomicU64,
@@ -21,7 +20,6 @@ pub(crate) struct SpareState {
 
 /// Retentions that hold beside a store's own, so that shortening those deletes nothing yet.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct HeldRetention {
     pub raw_ms: i64,
     pub minutes_ms: i64,

@@ -92,7 +92,7 @@ pub(crate) struct StoreState {
     pub(crate) size_cuts: Mutex<SizeCuts>,
     /// Whether the size cap waits for late rows to be rolled up. Relaxed: it guards no other data.
     pub(crate) awaits_rollups: AtomicBool,
-    pub(crate) gaps: Mutex<Vec<crate::DataGap>>,
+    pub(crate) gaps: Mutex<Vec<TimeRange>>,
     pub(crate) interruptions:
         Mutex<BTreeMap<strobe_wire::ids::HostId, crate::continuity::HostInterruption>>,
     pub(crate) late_hosts: crate::continuity::LateHosts,

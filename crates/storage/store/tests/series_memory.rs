@@ -174,9 +174,10 @@ fn open(dir: &Path, memory_bytes: u64) -> OpenedStore {
     let config = StoreConfig {
         free_bytes_min: 0,
         head_bytes_max: 2 << 20,
+        memory_bytes: Some(memory_bytes),
         ..StoreConfig::at(dir.to_owned())
     };
-    OpenedStore::open_within(config, memory_bytes, T0).unwrap()
+    OpenedStore::open(config, T0).unwrap()
 }
 
 fn batches(count: i64) -> impl Iterator<Item = Range<i64>> {

@@ -9,17 +9,14 @@ use clap::{Subcommand, value_parser};
 
 /// One measurement of access, and its size.
 #[derive(Subcommand, Clone, Copy, Debug)]
-#[non_exhaustive]
 pub enum AccessScenario {
     /// What a key adds to the time and the CPU of a request.
-    #[non_exhaustive]
     Key {
         /// Rounds of 100 requests of each kind.
         #[arg(long, default_value_t = 400, value_parser = value_parser!(u16).range(1..))]
         rounds: u16,
     },
     /// Ingest and queries, with and without a flood of wrong passwords.
-    #[non_exhaustive]
     Passwords {
         /// Wrong passwords a second.
         #[arg(long, default_value_t = 1000, value_parser = value_parser!(u16).range(1..))]

@@ -19,24 +19,20 @@ use clap::builder::RangedU64ValueParser;
 
 /// One measurement of alerting, and its size.
 #[derive(Subcommand, Clone, Copy, Debug)]
-#[non_exhaustive]
 pub enum AlertScenario {
     /// The time from a fault on a host to the webhook.
-    #[non_exhaustive]
     Latency {
         /// Faults, five a second.
         #[arg(long, default_value_t = 200, value_parser = up_to(240))]
         faults: usize,
     },
     /// The time from a line in a log file to the webhook.
-    #[non_exhaustive]
     LogLatency {
         /// Error lines, one every 0.6 s.
         #[arg(long, default_value_t = 200, value_parser = up_to(400))]
         errors: usize,
     },
     /// The CPU time of many rules over many hosts.
-    #[non_exhaustive]
     Cost {
         /// Rules, in groups of twenty.
         #[arg(long, default_value_t = 1000, value_parser = up_to(100_000))]
@@ -52,14 +48,12 @@ pub enum AlertScenario {
         brokers: usize,
     },
     /// Many alerts at once; fails unless each group gets one message with all of its alerts.
-    #[non_exhaustive]
     Storm {
         /// Alerts, in groups of a hundred.
         #[arg(long, default_value_t = 10_000, value_parser = up_to(100_000))]
         alerts: usize,
     },
     /// Leaders are killed while alerts change; fails if a change is not told, or told twice.
-    #[non_exhaustive]
     Failover {
         /// Kills in all clusters together.
         #[arg(long, default_value_t = 200, value_parser = up_to(100_000))]
@@ -69,7 +63,6 @@ pub enum AlertScenario {
         clusters: usize,
     },
     /// The CPU time of the default rules, beside those of version 0.1.2. Run it in the repository's root.
-    #[non_exhaustive]
     DefaultRules {
         /// Simulated servers.
         #[arg(long, default_value_t = 1000, value_parser = up_to(100_000))]

@@ -5,7 +5,6 @@
 //! equal the number of ticks made. Less is a loss. More is impossible, since answers are merged by time, so
 //! rows that brokers hold twice are counted on their disks.
 
-#[doc(hidden)]
 pub mod copies;
 mod faults;
 pub mod proposals;
@@ -21,9 +20,6 @@ use site::{ClusterSite, CountedSamples};
 use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-
-#[doc(hidden)]
-pub use crate::deprecated::names::in_suite_cluster::*;
 
 /// The cluster, the fleet and the faults of a run.
 #[derive(Clone, Debug)]

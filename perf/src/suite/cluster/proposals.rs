@@ -17,9 +17,6 @@ use std::time::Duration;
 use strobe_broker::control;
 use strobe_wire::message::ApiRequest;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_suite_cluster_proposals::*;
-
 /// The size and the duration of the measurement.
 #[derive(Clone, Copy, Debug)]
 pub struct ProposalOptions {

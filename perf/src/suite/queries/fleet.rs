@@ -10,9 +10,6 @@ use strobe_store::RemoteSeries;
 use strobe_wire::random::SeededRandom;
 use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_suite_queries_fleet::*;
-
 /// Hosts whose series continue from one request to the next.
 #[derive(Debug)]
 pub struct QueriedFleet {

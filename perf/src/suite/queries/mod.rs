@@ -27,9 +27,6 @@ use std::time::Duration;
 use strobe_store::TimeRange;
 use strobe_wire::pki::CertificateAuthority;
 
-#[doc(hidden)]
-pub use crate::deprecated::names::in_suite_queries::*;
-
 /// What to load, and how often to ask.
 #[derive(Clone, Copy, Debug)]
 pub struct QueryOptions {

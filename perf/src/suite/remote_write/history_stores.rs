@@ -106,7 +106,7 @@ fn open(config: StoreConfig, retention: RawRetention, now_ms: u64) -> io::Result
     let OpenedStore { store, writer, .. } =
         OpenedStore::open(config, now_ms.cast_signed()).map_err(Error::other)?;
     store.set_standalone(true);
-    store.retune_with_spare(retention == RawRetention::Minimum, |_| {});
+    store.retune(|config| config.is_raw_retention_minimum = retention == RawRetention::Minimum);
     Ok(writer)
 }
 

@@ -14,7 +14,6 @@ pub(crate) use writer::{SimLogWriter, open_log_store};
 
 /// A deliberate bug in the path of logs, which the simulation has to find.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum PlantedLogBug {
     /// A batch is acknowledged as soon as the writer has taken it.
     AckEarly,

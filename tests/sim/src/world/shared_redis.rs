@@ -159,7 +159,7 @@ impl World<'_> {
         let fresh = open_fresh_store(setup, &dir, now, now_ms);
         let store = fresh.store.for_query();
         let seen = visible_samples(&store);
-        assert_eq!(store.warnings(), Vec::<String>::new(), "Redis is well");
+        assert_eq!(store.warning_texts(), Vec::<String>::new(), "Redis is well");
 
         for (id, samples) in self.ledger.acknowledged_rows() {
             for sample in samples {

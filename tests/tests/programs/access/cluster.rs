@@ -1,7 +1,7 @@
 //! Users, keys and sessions across restarts, in a cluster, and at a broker that is cut off.
 
 use crate::access::client::{HttpClient, repeat};
-use crate::access::support::{StrobeSetup, TestStrobe, until_available};
+use crate::access::support::{TestStrobe, until_available};
 use strobe_tests::wait;
 
 const READ: &str = "live/grant";
@@ -88,7 +88,7 @@ fn a_key_is_refused_only_once_the_cluster_has_confirmed_that_it_is_unknown() {
 }
 
 #[test]
-fn a_founder_keeps_its_accounts_and_no_change_stops_an_older_member() {
+fn a_founder_keeps_its_accounts() {
     let mut founder = TestStrobe::start("founder", &[]);
     founder.add_user("reader", "viewer", "");
     let session = founder.sign_in("reader");
@@ -96,17 +96,13 @@ fn a_founder_keeps_its_accounts_and_no_change_stops_an_older_member() {
     founder.restart();
     assert_eq!(session.get(READ).status, 200);
 
-    let setup = StrobeSetup { env: &[("STROBE_TEST_PREVIOUS", "1")], ..StrobeSetup::default() };
-    let older = TestStrobe::start_with("older-member", &setup);
+    let member = TestStrobe::start("member", &[]);
     founder.command(&["cluster", "init", "--address", &founder.quic]).expect("a cluster of one");
     wait("the broker joins", || {
         let Ok(token) = founder.command(&["cluster", "token"]) else { return false };
-        let join = ["cluster", "join", &founder.quic, "--address", &older.quic, "--token", &token];
-        older.command(&join).is_ok()
+        let join = ["cluster", "join", &founder.quic, "--address", &member.quic, "--token", &token];
+        member.command(&join).is_ok()
     });
 
-    let change = || founder.owner("POST", "users/set", &[("name", "reader"), ("role", "viewer")]);
-    let refusal = repeat(change, |answer| answer.text.contains("cannot use accounts yet: broker"));
-    assert_eq!(refusal.status, 503);
     assert_eq!([session, founder.sign_in("reader")].map(|one| one.get(READ).status), [200; 2]);
 }

@@ -98,22 +98,6 @@ fn a_separate_dashboard_has_https_and_lets_nobody_in_without_its_broker() {
 }
 
 #[test]
-fn a_broker_that_is_too_old_for_sign_in_serves_nobody() {
-    let setup = StrobeSetup { viz_args: Some(&[]), ..StrobeSetup::default() };
-    let mut strobe = TestStrobe::start_with("too-old", &setup);
-    assert!(strobe.broker.terminate());
-    let previous = strobe.command_line.env("STROBE_TEST_PREVIOUS", "1");
-    strobe.broker =
-        strobe_tests::Process::start_logged(previous, &strobe.folder.path().join("old.log"));
-
-    for path in ["/api/v1/labels", "/metrics", "/-/ready"] {
-        let answer = repeat(|| strobe.http.get(path), |answer| answer.text.contains("too old"));
-        assert_eq!(answer.status, 503);
-    }
-    assert_eq!(IdleStream::open(&strobe.http).err(), Some(503));
-}
-
-#[test]
 fn only_a_trusted_proxy_signs_people_in() {
     for (proxies, status) in [(HERE, 200), (ELSEWHERE, 401)] {
         let args = ["--trusted-proxies", proxies, "--proxy-user-header", "X-User"];

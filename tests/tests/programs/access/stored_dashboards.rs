@@ -122,23 +122,3 @@ fn a_cluster_shares_saved_and_provisioned_dashboards_even_without_a_quorum() {
         until_available(|| all[2].owner("GET", "dashboards/get", &[("uid", "large")])).json();
     assert!(stored["dashboard"] == large_dashboard());
 }
-
-#[test]
-fn no_dashboard_is_saved_while_an_older_broker_is_a_member() {
-    let founder = TestStrobe::start("newer-member", &[]);
-    let editor = founder.with_key(&founder.create_key("editor", "operator", ""));
-    let setup = StrobeSetup { env: &[("STROBE_TEST_PREVIOUS", "1")], ..StrobeSetup::default() };
-    let mut older = TestStrobe::start_with("member-without-dashboards", &setup);
-    founder.command(&["cluster", "init", "--address", &founder.quic]).expect("a cluster of one");
-    wait("the broker joins", || {
-        let Ok(token) = founder.command(&["cluster", "token"]) else { return false };
-        let join = ["cluster", "join", &founder.quic, "--address", &older.quic, "--token", &token];
-        older.command(&join).is_ok()
-    });
-
-    let import = || editor.post_json("dashboards/import", &json!({"text": EXPORT}));
-    let refusal =
-        repeat(import, |answer| answer.text.contains("cannot use dashboards yet: broker"));
-    assert_eq!(refusal.status, 503);
-    assert!(older.broker.is_running());
-}

@@ -259,6 +259,58 @@ fn a_wrong_clock_at_the_first_start_after_an_upgrade_expires_nothing() {
     assert_eq!(server.lines(r#"{app="a"}"#), ["kept"]);
 }
 
+#[test]
+fn a_released_broker_keeps_its_wide_series_log_layouts_jobs_and_adjusted_rules() {
+    let folder = unpack("a99f1c8e");
+    let read = |name| std::fs::read_to_string(folder.path().join(name)).unwrap().trim().to_owned();
+    let [config, answers, objects, adjusted, ping, saved_s] =
+        ["strobe.toml", "answers", "objects", "adjusted", "ping", "saved"].map(read);
+
+    let offset = format!("{:+}", saved_s.parse::<i64>().unwrap() + 60 - now_ms() / 1000);
+    let library = faketime_library();
+    let env = [
+        ("LD_PRELOAD", library.as_str()),
+        ("FAKETIME", &offset),
+        ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
+        ("STROBE_SIGN_IN", "auto"),
+        ("STROBE_DEFAULT_RULES", "true"),
+    ];
+    let setup = StrobeSetup { config: &config, env: &env, ..StrobeSetup::default() };
+    let strobe = TestStrobe::start_in(folder, &setup);
+    let (dir, procfs) = (strobe.dir() + "/agent", format!("{FIXTURES}/proc/6.18"));
+    let file = format!("{}/strobe.toml", strobe.folder.text());
+    let args = ["--dir", &dir, "--procfs", &procfs, "--config", &file, "--broker", &strobe.quic];
+    let _agent = Process::start_with("strobe-agent", &env, &args);
+    assert_has_all(&strobe.http, &answers);
+
+    // The rules must have run again, or lost alert states would not show yet.
+    let now_s = strobe.http.json(&query_path("time()"))["data"]["result"][0].clone();
+    let evaluated = query_path(&format!("timestamp(released:constant) > {now_s} + 3"));
+    strobe.http.wait_for(&evaluated, |answer| answer["data"]["result"][0].is_object());
+
+    assert_eq!(objects.lines().count(), 15);
+    for line in objects.lines() {
+        let (path, released) = line.split_once(' ').expect("a path and its answer");
+        let found = strobe.http.json(path);
+        assert_contains(&found, &serde_json::from_str(released).unwrap(), path);
+
+        // The two processes of this job shared a series for a moment, and the release recorded that.
+        let reads_mixed_series = path.contains("cart");
+        assert_eq!(found["warnings"][0].is_string(), reads_mixed_series, "{path}: {found}");
+    }
+
+    let defaults = strobe.http.json("rules/defaults");
+    let rules = defaults["rules"].as_array().unwrap();
+    assert_eq!(adjusted.lines().count(), 3);
+    for line in adjusted.lines() {
+        let released: Value = serde_json::from_str(line).unwrap();
+        let found = rules.iter().find(|rule| rule["name"] == released["name"]).expect(line);
+        assert_contains(found, &released, line);
+    }
+
+    assert_eq!(strobe.http.get(&ping).status, 200, "a job keeps its URL");
+}
+
 /// Returns a folder with the contents of a release's archive.
 fn unpack(commit: &str) -> Folder {
     let folder = Folder::new(&format!("access-upgrade-{commit}"));

@@ -332,23 +332,3 @@ fn a_join_names_the_silences_machines_and_keys_that_it_discards() {
     let reply = site.command(0, &join);
     assert!(reply.contains("silences (1), added machines (1), users and keys (1)"), "{reply}");
 }
-
-#[test]
-fn the_state_is_marked_as_newer_until_it_is_downgraded() {
-    let mut site = crate::archive::start("", crate::archive::write_history);
-    let dir = site.cluster.dir(0);
-    let version = || fs::read_to_string(format!("{dir}/version")).unwrap();
-    let downgrade = |to: &str| run("strobe", &["store", "downgrade", &dir, "--to", to]);
-    let mut sent = Acknowledged::new();
-    sent.send_to_each(&site.http);
-    assert!(!downgrade("95470830").0, "a broker runs there");
-    site.cluster.kill(0);
-
-    assert_eq!(version(), "strobe state 3\n");
-    assert!(downgrade("20e18f63").2.contains("cannot use the logs"));
-    assert_eq!(downgrade("95470830").2, "");
-    assert_eq!(version(), "strobe state 2\n");
-    site.cluster.restart(0);
-    site.assert_has(0, &sent);
-    assert_eq!(version(), "strobe state 3\n");
-}

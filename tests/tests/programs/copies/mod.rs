@@ -4,8 +4,8 @@ mod health;
 pub(crate) mod site;
 
 use crate::model::lines::LineMap;
+use crate::support::Agents;
 use crate::support::redis::now_ms;
-use crate::support::{Agents, Cluster, Version};
 use nix::sys::signal::Signal;
 use site::{Acknowledged, CopySite};
 use std::collections::BTreeMap;
@@ -288,20 +288,4 @@ fn a_copy_that_has_lost_a_file_does_not_pass_for_complete() {
         files_in(site.cluster.dir(1) + "/copies")
             .any(|path| path.extension().is_some_and(|it| it == "damaged"))
     );
-}
-
-#[test]
-fn an_older_cluster_gets_copies_once_all_brokers_are_upgraded() {
-    let mut site = CopySite {
-        cluster: Cluster::start_as(&Version::OldProtocols, "copies-upgrade", 3),
-        http: Vec::new(),
-    };
-    site.cluster.upgrade(0);
-    site.await_text(0, "cluster copies 2", "runs an older version");
-
-    (1..3).for_each(|at| site.cluster.upgrade(at));
-    site.cluster.wait_until_balanced();
-    assert!(site.command(0, "cluster copies").contains("keeps 1 copy"));
-    site.await_text(0, "cluster copies 2", "now keeps 2");
-    site.await_copies(0, 3);
 }

@@ -2,7 +2,6 @@
 
 use crate::disks::disk::Disk;
 use crate::logs::harness::{Server, numbered};
-use crate::support::PREVIOUS;
 use strobe_tests::{Folder, escape, run, wait};
 
 #[test]
@@ -18,28 +17,6 @@ fn lines_carry_the_labels_of_their_host_and_are_counted() {
         server.metric("strobe_log_input_entries_total{input=\"files\"}") == Some(5)
             && server.metric("strobe_log_uplink_up") == Some(1)
     });
-}
-
-#[test]
-fn an_old_broker_is_reported_and_costs_neither_a_metric_nor_a_line() {
-    let folder = Folder::new("log-old-broker");
-    let mut server = Server::new(&folder, &[]);
-    server.program.command().env(PREVIOUS.0, PREVIOUS.1);
-    server.restart();
-    let agent = server.agent(&folder, "web", &[]);
-    agent.append("app.log", &numbered(0..5));
-
-    wait("the agent says so", || agent.program.output().contains("too old to store logs"));
-    wait("metrics arrive", || {
-        server.metric("sum(count_over_time(strobe_log_uplink_up[1h]))") >= Some(2)
-    });
-    assert_eq!(server.metric("strobe_log_uplink_up"), Some(0));
-    assert_eq!(agent.program.output().matches("has frames up to").count(), 1, "one metric session");
-
-    server.program.stop();
-    server.program.command().env_remove(PREVIOUS.0);
-    server.restart();
-    wait("the lines are stored", || server.lines(WEB) == numbered(0..5));
 }
 
 #[test]

@@ -195,7 +195,8 @@ pub(crate) fn numbers(dir: &Path) -> (BTreeMap<HostId, Vec<u64>>, Vec<JournalDam
         }
     };
     let RecoveredJournal { damage, .. } =
-        Journal::recover(&dir.join(LOG), visit).expect("it opens");
+        Journal::recover(&dir.join(LOG), strobe_journal::ScanBounds::WIDE, visit)
+            .expect("it opens");
     (held, damage)
 }
 

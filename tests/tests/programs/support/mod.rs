@@ -7,7 +7,7 @@ pub(crate) mod redis;
 mod version;
 
 pub(crate) use agents::Agents;
-pub(crate) use version::{PREVIOUS, Version};
+pub(crate) use version::Version;
 
 use nix::sys::signal::Signal;
 use std::collections::BTreeMap;

@@ -80,7 +80,7 @@ fn assert_count(places: &[String], allowed: usize) {
     assert!(count == allowed, "{count} places are left of {allowed}: write the new number down");
 }
 
-/// Reads a crate's files. Those of `deprecated` are left out: they must keep released names and signatures.
+/// Reads a crate's files.
 fn sources(crate_name: &str) -> Vec<SourceFile> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let mut folders = vec![format!("{crate_name}/src")];
@@ -90,7 +90,7 @@ fn sources(crate_name: &str) -> Vec<SourceFile> {
         for entry in std::fs::read_dir(root.join(&folder)).expect("readable").flatten() {
             let name = entry.file_name().to_string_lossy().into_owned();
             let stem = name.trim_end_matches(".rs");
-            if stem.ends_with("tests") || stem.starts_with("test_") || stem == "deprecated" {
+            if stem.ends_with("tests") || stem.starts_with("test_") {
                 continue;
             }
 

@@ -66,19 +66,17 @@ fn changing_schemas_reuse_slots() {
 
 #[test]
 fn a_stream_carries_the_same_frames_in_a_fifth_of_the_bytes() {
-    let [whole_bytes, delta_bytes] =
-        [FrameWriter::default(), FrameWriter::with_deltas()].map(|mut writer| {
-            let mut reader = MessageReader::default();
-            let mut bytes = 0;
-            for second in 0..100 {
-                let frame = row(0, 0, second, &[second.into(), 7, 0].repeat(13));
-                let mut message = Vec::new();
-                writer.put(&frame, &mut message);
-                bytes += message.len();
-                reader.push(&message);
-                assert_eq!(reader.pull(), Ok(Some(IncomingMessage::Frame(frame.into()))));
-            }
-            bytes
-        });
+    let mut writer = FrameWriter::default();
+    let mut reader = MessageReader::default();
+    let (mut whole_bytes, mut delta_bytes) = (0, 0);
+    for second in 0..100 {
+        let frame = row(0, 0, second, &[second.into(), 7, 0].repeat(13));
+        let mut message = Vec::new();
+        writer.put(&frame, &mut message);
+        whole_bytes += frame.len();
+        delta_bytes += message.len();
+        reader.push(&message);
+        assert_eq!(reader.pull(), Ok(Some(IncomingMessage::Frame(frame.into()))));
+    }
     assert!(5 * delta_bytes < whole_bytes);
 }

@@ -35,7 +35,6 @@ impl LinkSocket {
     ///
     /// # Errors
     /// The socket is broken.
-    #[doc(hidden)]
     pub fn receive_with(
         &mut self,
         now: Instant,
@@ -75,7 +74,6 @@ impl LinkSocket {
     }
 
     /// Like [`Self::transmit`], which gets whatever the helpers leave.
-    #[doc(hidden)]
     pub fn transmit_with(
         &mut self,
         now: Instant,

@@ -17,7 +17,7 @@ fn a_peer_whose_port_is_closed_is_left_within_a_few_round_trips() {
             other => panic!("{other:?}"),
         }
     });
-    assert!(why.is_port_closed(), "{why}");
+    assert_eq!(why, CloseReason::PortClosed);
     assert!(pair.now - reported_at < Duration::from_millis(150));
 }
 
@@ -69,7 +69,7 @@ fn the_kernels_report_reaches_the_link_and_costs_no_other_datagram() {
         open.set_read_timeout(Some(strobe_test_support::WAIT_LIMIT)).unwrap();
         assert!(1000 < open.recv(&mut [0; 2000]).unwrap());
         client.on_timeout(now + Duration::from_secs(1));
-        let is_ended = |event| matches!(event, LinkEvent::Closed { conn: ended, why } if ended == conn && why.is_port_closed());
+        let is_ended = |event| matches!(event, LinkEvent::Closed { conn: ended, why } if ended == conn && why == CloseReason::PortClosed);
         assert!(std::iter::from_fn(|| client.poll()).any(is_ended), "{any} to {loopback}");
     }
 }

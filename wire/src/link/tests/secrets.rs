@@ -17,8 +17,15 @@ fn an_enrolment_is_printed_without_its_key() {
     let Pair { now, mut client, .. } = Pair::new(&config, &config);
     let token = EnrolmentToken::create([1; 32]).unwrap();
     let subject = CertificateSubject { host: HostId(1), role: CertificateRole::Agent };
-    let enrolment =
-        EnrolmentClient::begin(now, &mut client, Pair::server_addr(), token, subject).unwrap();
+    let enrolment = EnrolmentClient::begin(
+        now,
+        &mut client,
+        Pair::server_addr(),
+        token,
+        subject,
+        crate::pki::CertificateRequest::generate().unwrap(),
+    )
+    .unwrap();
 
     // A key in DER begins with the tag of a sequence.
     assert!(!format!("{enrolment:?}").contains("[48, "));
@@ -29,7 +36,14 @@ fn messages_are_printed_without_their_secrets() {
     let secret = || vec![222; 4];
     for message in [
         ControlMessage::Enrol { secret: secret(), host: 1, role: String::new(), csr: Vec::new() },
-        ControlMessage::Join { secret: secret(), address: String::new(), disk: 1 },
+        ControlMessage::ReleasedJoin { secret: secret(), address: String::new(), disk: 1 },
+        ControlMessage::Join {
+            secret: secret(),
+            address: String::new(),
+            disk: 1,
+            features: vec![],
+        },
+        ControlMessage::AskTerms { secret: secret() },
         ControlMessage::Joined { cluster: 1, broker: 1, key: secret(), ca: Vec::new() },
     ] {
         assert!(!format!("{message:?}").contains("222"), "{message:?}");

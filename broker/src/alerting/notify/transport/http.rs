@@ -63,7 +63,7 @@ fn exchange(
     // A login in Base64 no longer looks like the password that is hidden already.
     attempt.hide(request.headers.get("authorization").map_or("", String::as_str));
     for _ in 0..=REDIRECTS_MAX {
-        let uri = parse_url(&request.url).map_err(rejected)?;
+        let uri = parse_url(&request.url).map_err(|why| rejected(why.to_string()))?;
         let mut response = round_trip(attempt, config, &request, &uri)?;
         let header = |name| response.headers().get(name).and_then(|value| value.to_str().ok());
 
@@ -125,7 +125,7 @@ fn round_trip(
             // This error quotes the URL.
             ureq::Error::BadUri(_) => return rejected(BAD_URL),
             ureq::Error::Timeout(_) => attempt.timeout_text(),
-            ureq::Error::Io(error) => tls_config::with_advice(error.to_string()),
+            ureq::Error::Io(error) => tls_config::with_advice(&error),
             other => other.to_string(),
         };
         // Once a connection stood, the message may have arrived in spite of the error.

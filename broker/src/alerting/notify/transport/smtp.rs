@@ -188,7 +188,7 @@ impl MailSession {
         } else {
             // A read that has timed out calls itself "temporarily unavailable".
             self.time_left().err().unwrap_or_else(|| {
-                self.broken(&crate::http::client::tls_config::with_advice(error.to_string()))
+                self.broken(&crate::http::client::tls_config::with_advice(error))
             })
         }
     }

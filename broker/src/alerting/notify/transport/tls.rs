@@ -52,7 +52,7 @@ impl MailTls {
         let name = ServerName::try_from(self.parameters.domain()).map_err(unusable)?;
         let now = UnixTime::since_unix_epoch(Duration::from_secs(wall_s()));
         let verified = self.verifier.verify(certificate, intermediates, &name, now);
-        verified.map_err(|why| deferred(with_advice(why.to_string())))
+        verified.map_err(|why| deferred(with_advice(&why)))
     }
 }
 

@@ -75,7 +75,7 @@ pub(super) struct BrokerDataSource<'a> {
     reported_lost: Option<HashSet<String>>,
     outages: Option<Vec<DataOutage>>,
     /// Set if a query of the present rule has lacked samples that agents still have.
-    late_notice: Option<&'static str>,
+    has_late_samples: bool,
     /// Whose series the queries keep apart. Only those of the default rules do.
     pub(super) query_owners: SeriesOwners,
     /// The rules that were in force when the round was handed out.
@@ -103,7 +103,7 @@ impl<'a> BrokerDataSource<'a> {
             retired: None,
             reported_lost: None,
             outages: None,
-            late_notice: None,
+            has_late_samples: false,
             query_owners: SeriesOwners::default(),
             rule_set: None,
         }
@@ -116,7 +116,7 @@ impl<'a> BrokerDataSource<'a> {
         if series.is_empty() || self.caller.has_left() {
             Ok(())
         } else {
-            self.environment.writes.store_recorded(series)
+            self.environment.writes.store_recorded(series).map_err(|why| why.to_string())
         }
     }
 
@@ -160,7 +160,7 @@ impl<'a> BrokerDataSource<'a> {
 
             // `up` is about all hosts, and not about those that the rule reads.
             if expression != "up" {
-                self.late_notice = self.late_notice.or_else(|| engine.store().late_notice());
+                self.has_late_samples |= engine.store().has_late_notice();
             }
             Ok(answer)
         })
@@ -203,7 +203,9 @@ impl RuleDataSource for BrokerDataSource<'_> {
         // What was logged while the broker was down is still with the agents.
         let is_early = self.environment.restarted_at.is_some_and(|at| elapsed_ms(at) < CATCH_UP_MS);
         if is_early && rule.can_fire_on_missing_data() {
-            answer.partial_reason.get_or_insert_with(|| "the broker has just restarted".to_owned());
+            answer
+                .partial_reason
+                .get_or_insert_with(|| "the broker has just restarted".to_owned().into());
         }
         Ok(answer)
     }
@@ -287,8 +289,8 @@ impl RuleDataSource for BrokerDataSource<'_> {
         self.environment.scraping.outages()
     }
 
-    fn late_notice(&mut self) -> Option<&'static str> {
-        self.late_notice
+    fn has_late_samples(&mut self) -> bool {
+        self.has_late_samples
     }
 
     fn series_owners(&mut self) -> SeriesOwners {
@@ -296,7 +298,7 @@ impl RuleDataSource for BrokerDataSource<'_> {
     }
 
     fn finish_rule(&mut self) {
-        self.late_notice = None;
+        self.has_late_samples = false;
         let now = monotonic();
         self.rule_durations.push(now - std::mem::replace(&mut self.rule_started_at, now));
     }

@@ -5,19 +5,20 @@ use super::coverage::{BrokerShares, CoverageTask};
 use super::encoding::Encode;
 use super::message::{RequestHeader, TaskError, TaskReply, decode_reply, encode_request};
 use super::task::{BrokerTask, LocalScan, ScanNotes};
-use super::transport::{LogPeers, PeerBroker, PeerMessage, PeerReply};
+use super::transport::{LogPeers, PeerMessage, PeerReply};
 use crate::engine::LogEngine;
 use crate::error::LogQueryError;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use strobe_log_store::{LogSnapshot, SourceCoverage};
+use strobe_store::{NamedBroker, Note};
 
 /// One query on its way through the cluster. A broker that has failed is not asked again.
 pub(crate) struct QueryRun<'a> {
     pub(crate) engine: LogEngine<'a>,
     pub(crate) snapshot: LogSnapshot,
     /// The other brokers.
-    pub(crate) members: Vec<PeerBroker>,
+    pub(crate) members: Vec<NamedBroker>,
     /// The brokers that failed, by id, each with a sentence that says how.
     pub(crate) failures: BTreeMap<u64, String>,
     pub(crate) notes: ScanNotes,
@@ -45,7 +46,7 @@ impl<'a> QueryRun<'a> {
 
         // The members come first, so that one which is removed in between is warned of.
         let members = engine.peers.map(LogPeers::members).unwrap_or_default();
-        let warnings = engine.peers.and_then(LogPeers::warning).into_iter().collect();
+        let warnings = engine.peers.map(LogPeers::warnings).unwrap_or_default();
         Self {
             engine: *engine,
             snapshot: engine.store.snapshot(),
@@ -155,7 +156,7 @@ impl<'a> QueryRun<'a> {
         };
         self.engine.archive = None;
         let warning = format!("the MySQL archive {why}: lines that only it has are missing");
-        self.notes.warnings.push(warning);
+        self.notes.warnings.push(warning.into());
         Ok(None)
     }
 
@@ -253,12 +254,24 @@ impl<'a> QueryRun<'a> {
         Ok(answers)
     }
 
-    /// Returns the warnings for a response.
-    pub(crate) fn warnings(&self) -> Vec<String> {
-        let failures = self.failures.values();
-        let failures = failures.map(|why| format!("{why}: logs stored only there are missing"));
-        let gap = self.notes.has_gap.then(|| GAP_WARNING.to_owned());
+    /// Returns what the answer may lack.
+    pub(crate) fn notes(&self) -> Vec<Note> {
+        let failures = self.failures.iter().map(|(id, why)| Note::BrokerMissing {
+            broker: self.member(*id),
+            why: format!("{why}: logs stored only there are missing"),
+        });
+        let gap = self.notes.has_gap.then_some(Note::LinesLost);
         failures.chain(gap).chain(self.notes.warnings.iter().cloned()).collect()
+    }
+
+    /// Returns the same as texts, for a response.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        self.notes().iter().map(Note::to_string).collect()
+    }
+
+    fn member(&self, id: u64) -> NamedBroker {
+        let member = self.members.iter().find(|member| member.id == id);
+        member.cloned().unwrap_or_else(|| NamedBroker { id, address: String::new() })
     }
 
     /// Returns how warnings refer to a broker.
@@ -285,18 +298,18 @@ impl<'a> QueryRun<'a> {
         &mut self,
         PeerReply { broker, body }: PeerReply,
     ) -> Result<Option<A>, LogQueryError> {
-        if body.as_ref().is_ok_and(Vec::is_empty) {
-            return Ok(None);
-        }
         match body.map_err(TaskError::Broker).and_then(|body| decode_reply(&body)) {
             Ok(TaskReply { mut notes, answer }) => {
                 for warning in &mut notes.warnings {
-                    *warning = format!("{}: {warning}", self.name_of(broker));
+                    *warning = Note::FromBroker {
+                        broker: self.member(broker),
+                        note: Box::new(warning.clone()),
+                    };
                 }
                 self.notes.add(notes);
                 Ok(Some(answer))
             }
-            Err(TaskError::Query(why)) => Err(LogQueryError::Invalid(why)),
+            Err(TaskError::Query(why)) => Err(super::message::decode_query_error(why)),
             Err(TaskError::Broker(why)) => {
                 self.fail(broker, &why);
                 Ok(None)
@@ -305,14 +318,10 @@ impl<'a> QueryRun<'a> {
     }
 
     fn fail(&mut self, broker: u64, why: &str) {
-        self.failures.insert(broker, format!("{} {why}", self.name_of(broker)));
+        self.failures.insert(broker, why.to_owned());
     }
 }
 
 /// Stands for the archive among the ids of brokers.
 const ARCHIVE: u64 = u64::MAX;
 const LOOKUP_MS_MAX: u64 = 3_000;
-/// The warning of a query that has met a gap marker.
-#[doc(hidden)]
-pub const GAP_WARNING: &str = "some lines of the selected streams were lost before they were stored; \
-                           to see the gap markers, add | strobe_gap=\"true\" to the stream selector";

@@ -11,6 +11,8 @@
 
 use super::encoding::{Encode, encode_fields, put_all, take_whole};
 use super::task::{BrokerTask, ScanNotes};
+use crate::LogQueryError;
+use crate::error::SIZE_LIMITS;
 use crate::limits::LogQueryLimits;
 use strobe_log_store::SourceCoverage;
 
@@ -72,6 +74,15 @@ pub(crate) fn decode_reply<A: Encode>(bytes: &[u8]) -> Result<TaskReply<A>, Task
         [VERSION, QUERY_FAILED, why @ ..] => Err(TaskError::Query(text(why))),
         [_, BROKER_FAILED, why @ ..] => Err(TaskError::Broker(text(why))),
         _ => Err(malformed()),
+    }
+}
+
+/// Returns the error that a peer has sent as text. Version 0.1.3 has no other way to say that a smaller task may succeed.
+pub(crate) fn decode_query_error(text: String) -> LogQueryError {
+    let limit = text.strip_prefix("maximum of ").unwrap_or_default();
+    match SIZE_LIMITS.into_iter().find(|what| limit.starts_with(what)) {
+        Some(what) => LogQueryError::PeerLimit { what, text },
+        None => LogQueryError::Invalid(text),
     }
 }
 

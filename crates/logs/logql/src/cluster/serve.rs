@@ -30,7 +30,6 @@ impl LogEngine<'_> {
     }
 
     /// Like [`Self::answer_peer`], from a copy of another broker's store. A deletion is not confirmed in its name.
-    #[doc(hidden)]
     #[must_use]
     pub fn answer_from_copy(&self, request: &[u8]) -> Vec<u8> {
         if request.get(1) == Some(&(DeleteTask::KIND as u8)) {
@@ -106,7 +105,7 @@ impl LogEngine<'_> {
             excluded,
             notes: ScanNotes::default(),
         };
-        local.notes.warnings.extend(self.peers.and_then(crate::LogPeers::own_gap));
+        local.notes.warnings.extend(self.peers.and_then(crate::LogPeers::own_gap).map(Into::into));
 
         let reply = task.run(&mut local).and_then(|answer| {
             let reply = encode_reply(&TaskReply { notes: local.notes, answer });

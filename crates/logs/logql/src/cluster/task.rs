@@ -13,6 +13,7 @@ use strobe_log_store::{
     ArrivalCursor, ClassRequest, EntryContent, LineClasses, LineFilter, LogSnapshot, ScanOrder,
     ScanRequest, ScanSummary, ScannedEntry, SourceCoverage, StreamVolume, TailSummary,
 };
+use strobe_store::Note;
 use strobe_store::{CompiledMatcher, LabelMatcher};
 use strobe_wire::logs::EntryKey;
 
@@ -76,7 +77,7 @@ pub(crate) struct ScanPlan<'a> {
 /// What scans report besides their entries.
 #[derive(Default, Debug)]
 pub(crate) struct ScanNotes {
-    pub(crate) warnings: Vec<String>,
+    pub(crate) warnings: Vec<Note>,
     pub(crate) has_gap: bool,
     pub(crate) bytes: u64,
     pub(crate) lines: u64,
@@ -145,7 +146,8 @@ impl LocalScan<'_> {
             visited.lines = visited.lines.max(summary.entries);
             visited.bytes = visited.bytes.max(summary.bytes);
         }
-        self.notes.add(ScanNotes { warnings: summary.warnings, ..visited });
+        self.notes.add(visited);
+        self.notes.warn(summary.warnings);
     }
 
     /// Visits the entries that arrived after `cursor`.
@@ -170,7 +172,7 @@ impl LocalScan<'_> {
         let streams = self.read_streams(matchers, time_ns.clone())?;
         if self.archive.is_none() {
             let warnings = self.snapshot.listing_warnings(matchers, time_ns)?;
-            self.notes.add(ScanNotes { warnings, ..ScanNotes::default() });
+            self.notes.warn(warnings);
         }
         Ok(streams)
     }
@@ -214,7 +216,7 @@ impl LocalScan<'_> {
                  selector does not see; filter with | {name}=\"…\" instead"
             )
         });
-        self.notes.add(ScanNotes { warnings: warnings.collect(), ..ScanNotes::default() });
+        self.notes.warn(warnings.collect());
         Ok(())
     }
 
@@ -247,10 +249,10 @@ impl LocalScan<'_> {
                 !scope.is_limited(),
             ));
         }
-        self.notes.add(ScanNotes { warnings, ..ScanNotes::default() });
+        self.notes.warn(warnings);
         if self.engine.recovering_through_ns.is_some_and(|newest_ns| time_ns.start <= newest_ns) {
             let warnings = vec![RECOVERY_WARNING.to_owned()];
-            self.notes.add(ScanNotes { warnings, ..ScanNotes::default() });
+            self.notes.warn(warnings);
         }
     }
 
@@ -282,7 +284,21 @@ impl LocalScan<'_> {
     }
 }
 
+/// The asking broker only shows another's warnings, so they travel as text.
+impl Encode for Note {
+    fn put(&self, out: &mut Vec<u8>) {
+        self.to_string().put(out);
+    }
+
+    fn take(input: &mut &[u8]) -> Option<Self> {
+        String::take(input).map(Self::Incomplete)
+    }
+}
+
 impl ScanNotes {
+    fn warn(&mut self, texts: Vec<String>) {
+        self.add(Self { warnings: texts.into_iter().map(Note::from).collect(), ..Self::default() });
+    }
     pub(crate) fn add(&mut self, other: Self) {
         self.has_gap |= other.has_gap;
         self.bytes = self.bytes.saturating_add(other.bytes);

@@ -2,29 +2,27 @@
 
 use std::fmt;
 use strobe_promql::Deadline;
+use strobe_store::{NamedBroker, Note};
 
 /// The other brokers of a cluster.
 pub trait LogPeers {
     /// Returns them.
-    fn members(&self) -> Vec<PeerBroker>;
+    fn members(&self) -> Vec<NamedBroker>;
 
-    /// Returns a warning for every answer, such as that the list of members may be incomplete.
-    fn warning(&self) -> Option<String>;
+    /// Returns the warnings for every answer, such as that the list of members may be incomplete.
+    fn warnings(&self) -> Vec<Note>;
 
     /// Returns a warning for each loss of a broker's lines within a time range.
-    #[doc(hidden)]
     fn losses(&self, _time_ns: &std::ops::Range<i64>) -> Vec<String> {
         Vec::new()
     }
 
     /// Returns a warning if this broker knows of lines within a time range that are stored twice.
-    #[doc(hidden)]
     fn doubled_lines(&self, _time_ns: &std::ops::Range<i64>) -> Option<String> {
         None
     }
 
     /// Returns what this broker's own lines may lack, for the answers that it gives to the others.
-    #[doc(hidden)]
     fn own_gap(&self) -> Option<String> {
         None
     }
@@ -42,15 +40,6 @@ pub trait LogPeers {
     ) -> Vec<PeerReply>;
 }
 
-/// Another member of the cluster, which a query can ask.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct PeerBroker {
-    /// Its id.
-    pub id: u64,
-    /// Its address, for warnings.
-    pub address: String,
-}
-
 /// A request for another broker's [`crate::LogEngine::answer_peer`].
 #[derive(Debug)]
 pub struct PeerMessage {
@@ -65,19 +54,12 @@ pub struct PeerMessage {
 pub struct PeerReply {
     /// The broker's id.
     pub broker: u64,
-    /// Its answer, or a phrase that follows its name, such as "is not connected". An empty answer stands for a
-    /// broker whose version has no logs, which is left out without a warning.
+    /// Its answer, or a phrase that follows its name, such as "is not connected".
     pub body: Result<Vec<u8>, String>,
 }
 
 impl fmt::Debug for dyn LogPeers + '_ {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.debug_list().entries(self.members()).finish()
-    }
-}
-
-impl fmt::Display for PeerBroker {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "broker {} ({})", self.id, self.address)
     }
 }

@@ -47,7 +47,7 @@ pub struct LinePage {
     #[serde(default)]
     pub bytes_read: u64,
     /// Why lines may be missing.
-    pub warnings: Vec<String>,
+    pub warnings: Vec<strobe_store::Note>,
 }
 
 /// A request for the neighbours of a line in its stream.
@@ -94,7 +94,7 @@ impl LogEngine<'_> {
             lines,
             has_more: merged.has_more,
             bytes_read: run.notes.bytes,
-            warnings: run.warnings(),
+            warnings: run.notes(),
         })
     }
 
@@ -161,8 +161,11 @@ pub(crate) fn lines_up_to_size(
 }
 
 pub(crate) fn warn_of_size(run: &mut QueryRun<'_>, lines: usize) {
-    run.notes.warnings.push(format!(
-        "more lines match, but only {lines} fit into a response of {} bytes",
-        run.engine.limits.output_bytes_max
-    ));
+    run.notes.warnings.push(
+        format!(
+            "more lines match, but only {lines} fit into a response of {} bytes",
+            run.engine.limits.output_bytes_max
+        )
+        .into(),
+    );
 }

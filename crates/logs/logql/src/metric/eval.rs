@@ -189,9 +189,7 @@ impl MetricEvaluation<'_, '_> {
     ) -> Result<T, LogQueryError> {
         let operators = VectorOperators::new(self.run.engine.deadline, budget.remaining);
         apply(&operators).map_err(|why| match why {
-            QueryError::Limit { .. } if strobe_promql::MemoryShortage::of(&why).is_none() => {
-                budget.exceeded()
-            }
+            QueryError::Limit { .. } => budget.exceeded(),
             other => other.into(),
         })
     }

@@ -6,7 +6,8 @@
 use super::steps::StepRange;
 use crate::cluster::gather::QueryRun;
 use crate::error::LogQueryError;
-use crate::limits::{MEMORY_BYTES, RESPONSE_BYTES};
+use crate::error::SIZE_LIMITS;
+use crate::limits::MEMORY_BYTES;
 
 /// Consecutive steps of a query.
 #[derive(Clone, Copy)]
@@ -91,11 +92,11 @@ impl RunPlanner {
     }
 }
 
-/// Another broker's error arrives as text.
 fn exceeded_size(error: &LogQueryError) -> Option<&'static str> {
-    let text = error.to_string();
-    let limit = text.strip_prefix("maximum of ")?;
-    [MEMORY_BYTES, RESPONSE_BYTES].into_iter().find(|what| limit.starts_with(what))
+    let (LogQueryError::Limit { what, .. } | LogQueryError::PeerLimit { what, .. }) = error else {
+        return None;
+    };
+    SIZE_LIMITS.contains(what).then_some(*what)
 }
 
 const THRIFTY_BYTES_MAX: usize = 64 << 20;

@@ -2,7 +2,6 @@
 
 /// A stage is invalid, or cannot be used where it stands.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum PipelineError {
     /// A regular expression is invalid or too large.
     #[error("{0}")]

@@ -80,7 +80,6 @@ impl LogEngine<'_> {
     ///
     /// # Errors
     /// As [`Self::patterns`].
-    #[doc(hidden)]
     pub fn patterns_by_level(
         &self,
         request: &PatternQuery<'_>,

@@ -175,7 +175,7 @@ fn catch_up(
     match local.scan(&plan, |scanned| Ok(visit(scanned))) {
         Err(LogQueryError::Timeout { .. }) => {
             let warning = "the tail could not catch up in time, so it skips some lines";
-            local.notes.warnings.push(warning.to_owned());
+            local.notes.warnings.push(warning.to_owned().into());
             Ok(())
         }
         other => other,

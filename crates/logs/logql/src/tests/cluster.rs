@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use strobe_log_store::{LogStoreConfig, OpenedLogStore, open};
 use strobe_promql::{Deadline, LabelScope};
+use strobe_store::NamedBroker;
 use strobe_test_support::TestDir;
 use strobe_wire::logs::{EntryBuffer, LogEntry, LogRun, LogSourceId, PositionUnit};
 
@@ -119,13 +120,13 @@ impl TestCluster {
 }
 
 impl LogPeers for TestCluster {
-    fn members(&self) -> Vec<PeerBroker> {
+    fn members(&self) -> Vec<NamedBroker> {
         let others = self.stores.keys().filter(|&&id| id != self.asker.get());
-        others.map(|&id| PeerBroker { id, address: format!("host{id}") }).collect()
+        others.map(|&id| NamedBroker { id, address: format!("host{id}") }).collect()
     }
 
-    fn warning(&self) -> Option<String> {
-        None
+    fn warnings(&self) -> Vec<strobe_store::Note> {
+        Vec::new()
     }
 
     fn exchange(

@@ -135,7 +135,9 @@ fn a_selector_on_a_demoted_label_causes_a_warning() {
     let warnings = |query| cluster.engine().query_range(&range(query, 0..20)).unwrap().warnings;
 
     assert!(
-        warnings(r#"{app="x", user="u"}"#)[0].starts_with("the label user has too many values")
+        warnings(r#"{app="x", user="u"}"#)[0]
+            .to_string()
+            .starts_with("the label user has too many values")
     );
     assert_eq!(warnings(r#"rate({pod="p"}[1m])"#).len(), 1);
     assert_eq!(warnings(r#"{app="y", user="u"}"#).len(), 0);

@@ -94,7 +94,10 @@ fn pages_that_end_by_size_lose_no_line_of_another_broker() {
     assert_eq!(lengths, [[3000; 5], [5; 5]].concat());
 
     let warnings = cluster.engine().query_range(&range(APP, 0..9)).unwrap().warnings;
-    assert_eq!(warnings, ["more lines match, but only 2 fit into a response of 9000 bytes"]);
+    assert_eq!(
+        warnings,
+        ["more lines match, but only 2 fit into a response of 9000 bytes".to_owned().into()]
+    );
 }
 
 #[test]
@@ -136,11 +139,11 @@ fn a_gap_marker_causes_a_warning_even_where_it_is_not_shown() {
     assert_eq!(cluster.texts(r#"{app="a"} | strobe_gap="true""#), ["strobe: lost"]);
     let filtered = cluster.engine().page(&page(r#"{app="a"} |= "1""#)).unwrap();
     assert_eq!(texts(&filtered.lines), ["1"]);
-    assert!(filtered.warnings[0].contains("strobe_gap"));
+    assert!(filtered.warnings[0].to_string().contains("strobe_gap"));
 
     let count = r#"sum(count_over_time({app="a"}[1m]))"#;
     assert_eq!(cluster.vector(count, 9), ["2"]);
-    assert!(cluster.instant(count, 9).unwrap().warnings[0].contains("strobe_gap"));
+    assert!(cluster.instant(count, 9).unwrap().warnings[0].to_string().contains("strobe_gap"));
 }
 
 #[test]

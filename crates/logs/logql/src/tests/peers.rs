@@ -27,7 +27,8 @@ fn what_a_failed_broker_was_to_keep_comes_from_the_others() {
         let page = cluster.engine().page(&page(APP)).unwrap();
         assert_eq!(texts(&page.lines), numbers(2..10));
         let warning = "broker 1 (host1) is not connected: logs stored only there are missing";
-        assert_eq!(page.warnings, [warning]);
+        assert_eq!(Vec::from_iter(page.warnings.iter().map(ToString::to_string)), [warning]);
+        assert_eq!(page.warnings[0].broker_id(), Some(1));
 
         cluster.fail_after(1, answers);
         assert_eq!(cluster.vector(COUNT, 99), ["8"]);

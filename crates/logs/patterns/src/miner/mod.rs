@@ -34,7 +34,6 @@ pub struct MinerConfig {
 
 /// What a miner says about a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Observation {
     pub id: PatternId,
     /// Whether the line comes from a statement that the miner has not seen before.
@@ -47,7 +46,6 @@ pub struct Observation {
 
 /// What a miner holds, and what it has dropped since it was created or loaded.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct MinerStats {
     pub shape_count: usize,
     pub pattern_count: usize,

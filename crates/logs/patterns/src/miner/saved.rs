@@ -17,7 +17,6 @@ use crate::writer::SHAPE_BYTES_MAX;
 
 /// Saved patterns cannot be loaded.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum MinerLoadError {
     #[error("the saved log patterns are damaged")]
     Damaged,

@@ -23,7 +23,6 @@ pub struct PipelineChain {
 
 /// Why a file's pipelines cannot be used.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum PipelineFileError {
     /// It is missing, or not text.
     #[error("cannot read the pipelines in {}: {why}", path.display())]

@@ -28,7 +28,6 @@ pub enum StepOutcome {
 
 /// A line after one step, for those who test a pipeline.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct StepReport<'a> {
     /// The pipeline's name.
     pub pipeline: &'a str,

@@ -10,7 +10,6 @@ use toml::de::DeValue;
 /// Why a text does not define valid pipelines.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("line {line}: {key}: {why}")]
-#[non_exhaustive]
 pub struct PipelineSetError {
     /// The line of the text, from 1.
     pub line: usize,

@@ -287,21 +287,3 @@ fn inherited_keys_survive_a_restart_until_they_expire() {
     assert!(!test.writer.has_pushed(7));
     assert!(!dir.join("inherited-keys").exists());
 }
-
-#[test]
-fn a_downgrade_leaves_all_keys_in_the_released_format() {
-    let dir = TestDir::in_memory("log-downgrade");
-    let mut test = TestStore::open(&dir);
-    let mut entries = EntryBuffer::default();
-    entries.push(&LogEntry::new(START_NS, b"once"));
-    test.writer.append_pushed(&labels("api"), &entries, &[5]).unwrap();
-    test.writer.commit().unwrap();
-    test.compact();
-    test.writer.inherit_push_keys(&[7]).unwrap();
-    drop(test);
-
-    downgrade_push_keys(&dir).unwrap();
-    let number = directory::file_numbers(&dir, "pushed").unwrap()[0];
-    let file = directory::StoreDirectory::new(&dir).load(&format!("{number:016x}.pushed"));
-    assert_eq!(file.unwrap().unwrap().bytes[8..], [5, 7].map(u64::to_le_bytes).concat());
-}

@@ -20,7 +20,6 @@ use crate::error::LogStoreError;
 use crate::head::Head;
 use foldhash::HashSet;
 use std::collections::BTreeMap;
-use std::path::Path;
 use strobe_wire::logs::varint;
 
 /// The keys in memory. Two sets take turns, so that no key needs a time or a removal of its own.
@@ -53,29 +52,6 @@ struct PushKeyFile {
 struct SavedKeys {
     last_ns: i64,
     keys: Vec<u64>,
-}
-
-/// Rewrites the keys of a store that is not open, so that release 95470830 recognises resends.
-///
-/// # Errors
-/// A file cannot be written.
-pub fn downgrade_push_keys(root: &Path) -> Result<(), LogStoreError> {
-    let dir = StoreDirectory::new(root);
-    let mut inherited = SavedKeys::load(&dir, INHERITED_FILE);
-    let mut numbers = file_numbers(root, EXTENSION)?;
-    if numbers.is_empty() && !inherited.keys.is_empty() {
-        numbers.push(0);
-    }
-
-    // That release has no place for inherited keys, so the newest file takes them.
-    for name in numbers.into_iter().rev().map(file_name) {
-        let mut saved = SavedKeys::load(&dir, &name);
-        saved.keys.append(&mut inherited.keys);
-        saved.last_ns = saved.last_ns.max(std::mem::take(&mut inherited.last_ns));
-        let words = [saved.last_ns.cast_unsigned()].into_iter().chain(saved.keys);
-        dir.save(&name, &Vec::from_iter(words.flat_map(u64::to_le_bytes)))?;
-    }
-    remove_if_present(&root.join(INHERITED_FILE))
 }
 
 impl RecentPushKeys {

@@ -62,7 +62,9 @@ impl Wal {
             return Ok(self.journal.insert(journal));
         }
         self.dir.create_folders()?;
-        let journal = Journal::recover(&self.dir.wal(), &mut |_, _| ())?.journal;
+        let journal =
+            Journal::recover(&self.dir.wal(), strobe_journal::ScanBounds::WIDE, &mut |_, _| ())?
+                .journal;
         if self.dir.has_data()? {
             return Err(JournalError::Locked { path: self.dir.root.clone() }.into());
         }

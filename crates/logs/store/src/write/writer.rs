@@ -109,14 +109,12 @@ impl LogWriter {
     }
 
     /// Returns the keys of the committed entries that were pushed recently.
-    #[doc(hidden)]
     #[must_use]
     pub fn push_keys(&self) -> Vec<u64> {
         self.intake.push_keys.to_vec()
     }
 
     /// Recognises the recent pushes of a store whose entries this one has adopted.
-    #[doc(hidden)]
     pub fn inherit_push_keys(&mut self, keys: &[u64]) -> Result<(), LogStoreError> {
         lock(&self.shared.wal).create_store()?;
         self.intake.push_keys.inherit(&self.shared.dir, keys, self.intake.now_ns)

@@ -98,7 +98,7 @@ impl Evaluation<'_> {
                 let (_, histogram_count) = std::mem::take(&mut sums[step]);
                 if histogram_count > 0.0 {
                     *value = ABSENT;
-                    self.notes.add("PromQL warning: encountered a mix of histograms and floats for aggregation");
+                    self.notes.warn("encountered a mix of histograms and floats for aggregation");
                 }
             }
         }

@@ -249,8 +249,8 @@ impl Evaluation<'_> {
             return Err(QueryError::Execution(format!("{metric} is a native histogram: {ADVICE}")));
         }
 
-        self.notes.add(&format!(
-            "PromQL warning: native histograms such as {metric} are left out; only float samples count here"
+        self.notes.warn(&format!(
+            "native histograms such as {metric} are left out; only float samples count here"
         ));
         Ok(Some(with_empty_part(matchers, MatchOp::Equal)))
     }

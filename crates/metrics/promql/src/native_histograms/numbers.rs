@@ -54,7 +54,7 @@ impl Evaluation<'_> {
     }
 
     pub(super) fn note_ignored_histograms(&self, operation: &str) {
-        self.notes.add(&format!("PromQL info: ignored histogram in {operation}"));
+        self.notes.inform(&format!("ignored histogram in {operation}"));
     }
 
     /// Computes what only asks whether a selector has samples. The series of counts tell that, without any bucket.

@@ -115,14 +115,10 @@ impl Evaluation<'_> {
 
     fn note_mismatch(&self, expr: &BinaryExpr, mismatch: OperandMismatch) {
         let operator = expr.op.to_string();
-        self.notes.add(&match mismatch {
-            OperandMismatch::Kinds([left, right]) => format!(
-                "PromQL info: incompatible sample types encountered for binary operator {operator:?}: {left} {operator} {right}"
-            ),
-            OperandMismatch::BucketLayouts => format!(
-                "PromQL warning: incompatible bucket layout encountered for binary operator {operator}"
-            ),
-        });
+        match mismatch {
+OperandMismatch::Kinds([left, right]) => self.notes.inform(&format!("incompatible sample types encountered for binary operator {operator:?}: {left} {operator} {right}")),
+OperandMismatch::BucketLayouts => self.notes.warn(&format!("incompatible bucket layout encountered for binary operator {operator}")),
+}
     }
 }
 

@@ -30,7 +30,6 @@ pub fn regroup_histograms(all: Vec<RawSeries>) -> impl ExactSizeIterator<Item = 
 }
 
 /// Like [`regroup_histograms`], but keeps the order of an instant query's result.
-#[doc(hidden)]
 pub fn regroup_histograms_in_order(all: Vec<RawSeries>) -> Vec<HistogramSeries> {
     let mut places: BTreeMap<SeriesLabels, usize> = BTreeMap::new();
     for (place, raw) in all.iter().enumerate() {

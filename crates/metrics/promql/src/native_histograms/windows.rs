@@ -126,8 +126,8 @@ impl Evaluation<'_> {
     }
 
     pub(super) fn warn_of_mixture(&self, metric: &str) {
-        self.notes.add(&format!(
-            "PromQL warning: encountered a mix of histograms and floats for metric name {metric:?}"
+        self.notes.warn(&format!(
+            "encountered a mix of histograms and floats for metric name {metric:?}"
         ));
     }
 }

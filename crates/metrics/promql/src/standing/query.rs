@@ -37,7 +37,6 @@ impl StandingQuery {
 
     /// Skips the right side of `and` and `unless` while the left one is empty. The result is the same, but an error
     /// on that side goes unreported, which it would not in Prometheus.
-    #[doc(hidden)]
     #[must_use]
     pub fn lazy(self, is_lazy: bool) -> Self {
         Self { is_lazy, ..self }

@@ -166,7 +166,7 @@ fn ask(
     else {
         panic!("a range query gives a matrix");
     };
-    assert_eq!(engine.store().warnings(), [""; 0], "{text}");
+    assert_eq!(engine.store().warning_texts(), [""; 0], "{text}");
 
     let mut points = BTreeMap::new();
     for one in series {

@@ -58,7 +58,7 @@ impl Fed {
         let engine = QueryEngine::new(self.store.for_query());
         let found = engine.instant(text, at_ms, &QueryLimits::usual(), Deadline::never()).unwrap();
         let QueryOutput::Vector(series) = found else { panic!("{found:?}") };
-        assert_eq!(engine.store().warnings(), Vec::<String>::new(), "{text}");
+        assert_eq!(engine.store().warning_texts(), Vec::<String>::new(), "{text}");
         let series = series.into_iter().map(|(labels, of)| (format!("{labels:?}"), of.value));
         let mut series: Vec<_> = series.collect();
         series.sort_by(|a, b| a.0.cmp(&b.0));

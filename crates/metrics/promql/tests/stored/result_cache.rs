@@ -24,7 +24,7 @@ fn ask(engine: &QueryEngine, query: &str, range: TimeRange, limits: &QueryLimits
         Ok(other) => panic!("{other:?}"),
         Err(why) => Err(why.to_string()),
     };
-    let remarks = [engine.store().warnings(), engine.notes()].concat();
+    let remarks = [engine.store().warning_texts(), engine.notes()].concat();
     RangeAnswer { series, remarks, samples_read: engine.samples_read() }
 }
 

@@ -66,7 +66,7 @@ impl World {
         let engine = QueryEngine::new(self.store.for_query());
         match engine.instant(text, at_ms, &QueryLimits::usual(), Deadline::never()).unwrap() {
             QueryOutput::Vector(series) => {
-                (series.first().map(|one| one.1.value), engine.store().warnings())
+                (series.first().map(|one| one.1.value), engine.store().warning_texts())
             }
             other => panic!("{other:?}"),
         }

@@ -137,7 +137,7 @@ fn a_late_host_of_either_broker_is_noticed_by_every_rule_of_the_round() {
         let is_noticed = |rule: &TestRule, after_s: i64| {
             let (engine, at_ms) = (world.engine.for_query(), world.now_ms + after_s * 1000);
             engine.standing(&rule.query, at_ms, &QueryLimits::usual(), Deadline::never()).unwrap();
-            engine.store().late_notice().is_some()
+            engine.store().has_late_notice()
         };
 
         let due_ms = world.now_ms + 6_000;

@@ -229,14 +229,14 @@ impl PeerSelector for LocalPeer {
         _: Deadline<'_>,
     ) -> Result<PeerSelectionResult, QueryError> {
         let PeerSelection { matchers, range, depth, limits, .. } = selection;
-        let (matchers, version) = (matchers.to_vec(), newest_page());
+        let (matchers, version) = (matchers.to_vec(), PAGE_VERSION);
         let request =
             PageRequest { matchers, range, depth, limits, next: None, version, shares: false };
 
         self.selections.fetch_add(1, Relaxed);
         let parts = PeerParts::new(range, false);
         if self.is_silent.load(Relaxed) {
-            store.note("silent".into());
+            store.note("silent".to_owned());
         } else {
             parts.take(&self.engine.store().page(&request, &|| false)?).unwrap();
         }
@@ -251,7 +251,7 @@ impl PeerSelector for LocalPeer {
         on_answer: &mut dyn FnMut(&[u8]) -> Option<String>,
     ) -> Result<Option<usize>, QueryError> {
         if self.is_silent.load(Relaxed) {
-            store.note("silent".into());
+            store.note("silent".to_owned());
             return Ok(Some(0));
         }
 

@@ -115,7 +115,6 @@ impl PrometheusConfig {
     }
 
     /// Reads one job that is in no file, with the defaults of `global`.
-    #[doc(hidden)]
     pub fn read_generated_job(
         &self,
         json: &[u8],

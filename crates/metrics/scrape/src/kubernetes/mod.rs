@@ -6,10 +6,8 @@
 
 pub mod config;
 pub mod labels;
-#[doc(hidden)]
 pub mod monitor;
 pub mod object;
-#[doc(hidden)]
 pub mod states;
 pub mod targets;
 

@@ -20,7 +20,6 @@ pub struct KubeObject {
     pub(super) ip_family: Box<str>,
     pub(super) targets: Vec<ObjectTarget>,
     /// What is kept of it for other uses than targets.
-    #[doc(hidden)]
     pub state: Option<Box<ObjectState>>,
 }
 
@@ -108,7 +107,6 @@ impl KubeObject {
     }
 
     /// Returns an object that has no targets.
-    #[doc(hidden)]
     #[must_use]
     pub fn of_state(json: &Value, state: ObjectState) -> Self {
         Self {

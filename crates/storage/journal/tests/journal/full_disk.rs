@@ -18,8 +18,11 @@ fn record(number: u32, bytes: usize) -> Vec<u8> {
 
 fn read(dir: &Path) -> Vec<Vec<u8>> {
     let mut records = Vec::new();
-    let damage =
-        Journal::recover(dir, &mut |_, record| records.push(record.to_vec())).unwrap().damage;
+    let damage = Journal::recover(dir, strobe_journal::ScanBounds::WIDE, &mut |_, record| {
+        records.push(record.to_vec())
+    })
+    .unwrap()
+    .damage;
     assert_eq!(damage, []);
     records
 }
@@ -42,7 +45,10 @@ fn fill(dir: &Path, engine: CommitMethod) {
     // Pages of 4 KiB are left over by records of another length, each time another part of one.
     for bytes in [9_000, 20_001, 5_000, 70_000] {
         let place = dir.join("journal");
-        let mut journal = Journal::recover(&place, &mut |_, _| ()).unwrap().journal;
+        let mut journal =
+            Journal::recover(&place, strobe_journal::ScanBounds::WIDE, &mut |_, _| ())
+                .unwrap()
+                .journal;
         journal.commit_by(engine).unwrap();
         let (mut acknowledged, mut refusals) = (Vec::new(), 0);
         for number in 1.. {

@@ -58,7 +58,9 @@ impl Life<'_> {
     }
 
     fn run(&self) {
-        let mut journal = self.insist(|| Journal::recover(self.dir, &mut |_, _| ())).journal;
+        let mut journal = self
+            .insist(|| Journal::recover(self.dir, strobe_journal::ScanBounds::WIDE, &mut |_, _| ()))
+            .journal;
         let mut next = 0;
         for _ in 0..3 {
             for _ in 0..2 {
@@ -110,8 +112,11 @@ fn fill_at(engine: CommitMethod, full_at: u32, part: usize) -> bool {
     watch(|_| CallOutcome::Pass);
 
     let mut found = Vec::new();
-    let damage =
-        Journal::recover(&dir, &mut |_, record| found.push(record.to_vec())).unwrap().damage;
+    let damage = Journal::recover(&dir, strobe_journal::ScanBounds::WIDE, &mut |_, record| {
+        found.push(record.to_vec())
+    })
+    .unwrap()
+    .damage;
     let context = format!("{engine:?}, one byte in {part} of write {full_at}");
     assert_eq!((found, damage), (records(9), vec![]), "{context}");
     fs::remove_dir_all(&dir).unwrap();

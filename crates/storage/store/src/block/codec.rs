@@ -16,6 +16,7 @@
 use super::format::RegionContent;
 use super::predict::{Predictor, bit_length, unzigzag, zigzag};
 use super::rice;
+use crate::DecodeError;
 use std::borrow::Cow;
 pub(crate) use strobe_wire::logs::varint::put as put_varint;
 use strobe_wire::schema::ColumnKind;
@@ -24,32 +25,32 @@ use strobe_wire::schema::ColumnKind;
 pub(crate) struct ByteCursor<'a>(pub(crate) &'a [u8]);
 
 impl<'a> ByteCursor<'a> {
-    pub(crate) fn slice(&mut self, length: usize) -> Result<&'a [u8], String> {
-        let (front, rest) = self.0.split_at_checked(length).ok_or("truncated")?;
+    pub(crate) fn slice(&mut self, length: usize) -> Result<&'a [u8], DecodeError> {
+        let (front, rest) = self.0.split_at_checked(length).ok_or(DecodeError::Truncated)?;
         self.0 = rest;
         Ok(front)
     }
 
-    pub(crate) fn array<const N: usize>(&mut self) -> Result<[u8; N], String> {
-        let (front, rest) = self.0.split_first_chunk::<N>().ok_or("truncated")?;
+    pub(crate) fn array<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
+        let (front, rest) = self.0.split_first_chunk::<N>().ok_or(DecodeError::Truncated)?;
         self.0 = rest;
         Ok(*front)
     }
 
-    pub(crate) fn u32(&mut self) -> Result<u32, String> {
+    pub(crate) fn u32(&mut self) -> Result<u32, DecodeError> {
         self.array().map(u32::from_le_bytes)
     }
 
-    pub(crate) fn u64(&mut self) -> Result<u64, String> {
+    pub(crate) fn u64(&mut self) -> Result<u64, DecodeError> {
         self.array().map(u64::from_le_bytes)
     }
 
-    pub(crate) fn u128(&mut self) -> Result<u128, String> {
+    pub(crate) fn u128(&mut self) -> Result<u128, DecodeError> {
         self.array().map(u128::from_le_bytes)
     }
 
     #[inline]
-    pub(crate) fn varint(&mut self) -> Result<u64, String> {
+    pub(crate) fn varint(&mut self) -> Result<u64, DecodeError> {
         // One byte is by far the most frequent.
         if let Some((&byte, rest)) = self.0.split_first()
             && byte < 0x80
@@ -60,7 +61,7 @@ impl<'a> ByteCursor<'a> {
         self.long_varint()
     }
 
-    fn long_varint(&mut self) -> Result<u64, String> {
+    fn long_varint(&mut self) -> Result<u64, DecodeError> {
         // Two bytes are the next most frequent length.
         if let &[first, second, ref rest @ ..] = self.0
             && second < 0x80
@@ -70,7 +71,7 @@ impl<'a> ByteCursor<'a> {
         }
 
         strobe_wire::logs::varint::take(&mut self.0)
-            .ok_or_else(|| "a number is cut off, or longer than 64 bits".to_owned())
+            .ok_or(DecodeError::Malformed("a number is cut off, or longer than 64 bits"))
     }
 }
 
@@ -82,7 +83,10 @@ pub(crate) fn put_times(out: &mut Vec<u8>, times: &[i64]) {
     Predictor::Line.residuals(&steps, |residual| put_varint(out, residual));
 }
 
-pub(crate) fn take_times(cursor: &mut ByteCursor<'_>, count: usize) -> Result<Vec<i64>, String> {
+pub(crate) fn take_times(
+    cursor: &mut ByteCursor<'_>,
+    count: usize,
+) -> Result<Vec<i64>, DecodeError> {
     // `count` may be damaged. Each time takes at least a byte, which bounds the allocation.
     let mut times = Vec::with_capacity(count.min(cursor.0.len()));
     if count == 0 {
@@ -328,7 +332,7 @@ pub(crate) fn take_values<'a>(
     upto: usize,
     other: impl Fn(u8) -> Option<ColumnBytes<'a>>,
     each: &mut impl FnMut(u64),
-) -> Result<(), String> {
+) -> Result<(), DecodeError> {
     // Decimals were floats, and the caller expects their bits back. Integer columns stay raw.
     let decimal = decimal_scale(read).map(|scale| ColumnKind::Gauge { scale });
     take_stored(read, count, upto, other, |stored| {
@@ -353,12 +357,13 @@ pub(crate) fn take_stored<'a>(
     upto: usize,
     other: impl Fn(u8) -> Option<ColumnBytes<'a>>,
     mut emit: impl FnMut(u64),
-) -> Result<(), String> {
+) -> Result<(), DecodeError> {
     let mut cursor = ByteCursor(read.bytes);
     let upto = upto.min(count);
     if cursor.0.first() == Some(&XOR) {
         // Each plane has `count` bytes, so all of them are needed even for the first few values.
-        let planes = cursor.slice(1 + count.checked_mul(8).ok_or("too many samples")?)?;
+        let planes = cursor
+            .slice(1 + count.checked_mul(8).ok_or(DecodeError::Malformed("too many samples"))?)?;
         let mut last = 0;
         for start in (0..upto).step_by(XOR_BATCH) {
             // A plane at a time, the bytes are gathered by vector instructions.
@@ -385,11 +390,12 @@ pub(crate) fn take_stored<'a>(
     };
 
     // The encoder never chains references, so a chain means damage.
-    let reference = other(place).ok_or("a column refers to one that is not in its group")?;
+    let reference = other(place)
+        .ok_or(DecodeError::Malformed("a column refers to one that is not in its group"))?;
     let mut reference_cursor = ByteCursor(reference.bytes);
     let reference_head = ColumnHeader::take(&mut reference_cursor)?;
     if reference_head.reference.is_some() {
-        return Err("a column refers to one that has a reference itself".to_owned());
+        return Err(DecodeError::Malformed("a column refers to one that has a reference itself"));
     }
 
     // Only the reference's steps were subtracted, not its base, so only they are added back.
@@ -412,12 +418,12 @@ struct ColumnHeader {
 }
 
 impl ColumnHeader {
-    fn take(cursor: &mut ByteCursor<'_>) -> Result<Self, String> {
+    fn take(cursor: &mut ByteCursor<'_>) -> Result<Self, DecodeError> {
         let [codec, scale] = cursor.array()?;
 
         // `XOR` is for floats and has no such header, so every codec from it on is invalid here.
         if 9 < scale && scale != PLAIN || XOR <= codec & !HAS_REFERENCE {
-            return Err(format!("column codec {codec}.{scale} is not supported by this version"));
+            return Err(DecodeError::UnknownCodec { codec, scale });
         }
 
         let base = unzigzag(cursor.varint()?).cast_unsigned();
@@ -438,7 +444,7 @@ impl ColumnHeader {
         bits: &[u8],
         count: usize,
         mut each: impl FnMut(i64),
-    ) -> Result<(), String> {
+    ) -> Result<(), DecodeError> {
         if self.codec == FLAT {
             (0..count).for_each(|_| each(0));
             return Ok(());
@@ -446,7 +452,8 @@ impl ColumnHeader {
 
         // The predictor worked on steps without their common zero bits, which are shifted back in.
         let [unit, predictor] = cursor.array()?;
-        let predictor = Predictor::of_code(predictor).ok_or("unknown predictor")?;
+        let predictor =
+            Predictor::of_code(predictor).ok_or(DecodeError::Malformed("unknown predictor"))?;
         let each = move |sample: i64| each(sample.wrapping_shl(unit.into()));
         if self.codec == VARINT {
             return predictor.reconstruct(count, || cursor.varint(), each);
@@ -459,7 +466,7 @@ impl ColumnHeader {
             || Ok(reader.take()),
             each,
         )?;
-        if reader.is_cut_off() { Err("truncated".to_owned()) } else { Ok(()) }
+        if reader.is_cut_off() { Err(DecodeError::Truncated) } else { Ok(()) }
     }
 }
 

@@ -12,6 +12,7 @@ use super::format::{
 use super::gathered::GatheredSeries;
 use super::rows::{RowTable, Sample};
 use super::wide::with_wide_instructions;
+use crate::DecodeError;
 use crate::TimeRange;
 use crate::encryption::pages::{ByteRun, PagedFile};
 use std::borrow::Cow;
@@ -90,21 +91,21 @@ impl BlockData<'_> {
         }
     }
 
-    fn bytes(&self, offset: usize, length: usize) -> Result<Cow<'_, [u8]>, String> {
+    fn bytes(&self, offset: usize, length: usize) -> Result<Cow<'_, [u8]>, DecodeError> {
         // In a file the next block follows directly, so a read past the end would not fail by itself.
         let end = offset.saturating_add(length);
         if self.length() < end {
-            return Err("a part extends past the block's end".to_owned());
+            return Err(DecodeError::Malformed("a part extends past the block's end"));
         }
 
         match self {
             Self::Memory(bytes) => {
-                bytes.get(offset..end).map(Cow::Borrowed).ok_or_else(|| "truncated".to_owned())
+                bytes.get(offset..end).map(Cow::Borrowed).ok_or(DecodeError::Truncated)
             }
             Self::File(file, start, block_bytes) => {
                 let block = ByteRun { start: *start, bytes: u64::from(*block_bytes) };
                 let mut bytes = vec![0; length];
-                file.read_item(block, offset as u64, &mut bytes).map_err(|e| e.to_string())?;
+                file.read_item(block, offset as u64, &mut bytes)?;
                 Ok(Cow::Owned(bytes))
             }
         }
@@ -116,19 +117,19 @@ impl<'a> Block<'a> {
     ///
     /// # Errors
     /// The header is damaged or cannot be read.
-    pub(crate) fn open(data: BlockData<'a>) -> Result<Self, String> {
+    pub(crate) fn open(data: BlockData<'a>) -> Result<Self, DecodeError> {
         let front = match data {
             BlockData::Memory(_) => Vec::new(),
             BlockData::File(..) => data.bytes(0, data.length().min(FRONT_BYTES))?.into_owned(),
         };
         let part = |length| match data {
-            BlockData::Memory(bytes) => bytes.get(..length).ok_or_else(|| "truncated".to_owned()),
-            BlockData::File(..) => front.get(..length).ok_or_else(|| "truncated".to_owned()),
+            BlockData::Memory(bytes) => bytes.get(..length).ok_or(DecodeError::Truncated),
+            BlockData::File(..) => front.get(..length).ok_or(DecodeError::Truncated),
         };
 
         let mut cursor = ByteCursor(part(HEADER_BYTES)?);
         if cursor.array::<4>()? != MAGIC {
-            return Err("not an HB1 block".to_owned());
+            return Err(DecodeError::Malformed("not an HB1 block"));
         }
         let has_own_times = cursor.u32()? & 1 == 1;
         let meta =
@@ -140,7 +141,7 @@ impl<'a> Block<'a> {
         // The counts size reads and allocations before the checksum can be verified.
         if COLUMNS_MAX < columns || count != 2 + columns.div_ceil(GROUP_COLUMNS) || ROWS_MAX < rows
         {
-            return Err("invalid counts in the header".to_owned());
+            return Err(DecodeError::Malformed("invalid counts in the header"));
         }
 
         // The directory of a very wide block reaches beyond the first read.
@@ -154,7 +155,7 @@ impl<'a> Block<'a> {
         };
         let (head, sum) = head.split_at(length);
         if sum != crc32c::crc32c(head).to_le_bytes() {
-            return Err("header CRC32C mismatch".to_owned());
+            return Err(DecodeError::HeaderChecksum);
         }
 
         // Only lengths are stored: the regions follow each other without gaps.
@@ -181,7 +182,7 @@ impl<'a> Block<'a> {
     ///
     /// # Errors
     /// Describes the first damaged region.
-    pub(crate) fn check(&self) -> Result<u64, String> {
+    pub(crate) fn check(&self) -> Result<u64, DecodeError> {
         // Decoding skips regions that it does not need, so every checksum is verified separately.
         for index in 0..self.regions.len() {
             self.region(index)?;
@@ -199,7 +200,7 @@ impl<'a> Block<'a> {
     }
 
     /// The times of all rows; empty if every column has its own.
-    pub(crate) fn times(&self) -> Result<Vec<i64>, String> {
+    pub(crate) fn times(&self) -> Result<Vec<i64>, DecodeError> {
         if self.has_own_times {
             return Ok(Vec::new());
         }
@@ -208,7 +209,7 @@ impl<'a> Block<'a> {
     }
 
     /// Calls `visit` with the time of every row, or of every sample if every column has its own.
-    pub(crate) fn each_time(&self, visit: &mut impl FnMut(i64)) -> Result<(), String> {
+    pub(crate) fn each_time(&self, visit: &mut impl FnMut(i64)) -> Result<(), DecodeError> {
         self.times()?.into_iter().for_each(&mut *visit);
         let columns = if self.has_own_times { self.columns } else { 0 };
         for index in 0..columns.div_ceil(GROUP_COLUMNS) {
@@ -221,11 +222,11 @@ impl<'a> Block<'a> {
     }
 
     /// Returns each column's bitmap, or `None` for a column without gaps. Empty if no column has gaps.
-    pub(crate) fn validity(&self) -> Result<Vec<Option<Vec<u8>>>, String> {
+    pub(crate) fn validity(&self) -> Result<Vec<Option<Vec<u8>>>, DecodeError> {
         self.validity_of(0..self.columns)
     }
 
-    fn validity_of(&self, wanted: Range<usize>) -> Result<Vec<Option<Vec<u8>>>, String> {
+    fn validity_of(&self, wanted: Range<usize>) -> Result<Vec<Option<Vec<u8>>>, DecodeError> {
         // Most blocks have no gaps, and the directory shows that without a read.
         if self.has_own_times || self.regions.get(1).is_some_and(|region| region.length == 0) {
             return Ok(Vec::new());
@@ -246,15 +247,15 @@ impl<'a> Block<'a> {
     }
 
     /// Decompresses the 16 columns from `index * 16` on.
-    pub(crate) fn group(&self, index: usize) -> Result<ColumnGroup, String> {
+    pub(crate) fn group(&self, index: usize) -> Result<ColumnGroup, DecodeError> {
         let RegionContent { bytes, bits } = self.region(2 + index)?;
         let first = index * GROUP_COLUMNS;
         let count = self.columns.saturating_sub(first).min(GROUP_COLUMNS);
         let mut cursor = ByteCursor(&bytes);
         let mut lengths = Vec::with_capacity(count);
         for _ in 0..count {
-            let length = usize::try_from(cursor.varint()?).map_err(|e| e.to_string())?;
-            lengths.push((length, usize::try_from(cursor.varint()?).map_err(|e| e.to_string())?));
+            let length = usize::try_from(cursor.varint()?)?;
+            lengths.push((length, usize::try_from(cursor.varint()?)?));
         }
 
         // The columns' bytes begin where the table of lengths ends.
@@ -262,8 +263,8 @@ impl<'a> Block<'a> {
         let mut places = Vec::with_capacity(count);
         let step = |at: &mut usize, length: usize, all: usize| {
             let end = at.checked_add(length).filter(|end| *end <= all);
-            let end = end.ok_or("a column extends past its group's end")?;
-            Ok::<_, String>(std::mem::replace(at, end)..end)
+            let end = end.ok_or(DecodeError::Malformed("a column extends past its group's end"))?;
+            Ok::<_, DecodeError>(std::mem::replace(at, end)..end)
         };
         for (length, bits_length) in lengths {
             let place = step(&mut at, length, bytes.len())?;
@@ -278,7 +279,7 @@ impl<'a> Block<'a> {
     }
 
     /// Returns about what part of a group's stored size each of its columns takes.
-    pub(crate) fn column_shares(&self, index: usize) -> Result<Vec<f64>, String> {
+    pub(crate) fn column_shares(&self, index: usize) -> Result<Vec<f64>, DecodeError> {
         let ColumnGroup { bytes, bits, column_ranges, .. } = self.group(index)?;
 
         // Bits are stored as they are, and the bytes of all columns are compressed together.
@@ -299,14 +300,14 @@ impl<'a> Block<'a> {
         times: &[i64],
         valid: &[Option<Vec<u8>>],
         each: &mut impl FnMut(i64, u64),
-    ) -> Result<(), String> {
+    ) -> Result<(), DecodeError> {
         let own_rows = self.has_own_times.then_some(self.rows);
         let valid = valid.get(column).and_then(Option::as_deref);
         group.column(column, own_rows, RowTimes { times, valid }, each)
     }
 
     /// Decodes all columns, which must share their times, as rows.
-    pub(crate) fn rows(&self) -> Result<RowTable, String> {
+    pub(crate) fn rows(&self) -> Result<RowTable, DecodeError> {
         let (times, valid) = (self.times()?, self.validity()?);
         let mut rows = RowTable::blank(self.columns, times.clone());
         let mut complete = vec![0; rows.stride()];
@@ -340,7 +341,7 @@ impl<'a> Block<'a> {
     }
 
     /// Decompresses a group into a form that outlives the block.
-    pub(crate) fn decode_group(&self, index: usize) -> Result<DecodedGroup, String> {
+    pub(crate) fn decode_group(&self, index: usize) -> Result<DecodedGroup, DecodeError> {
         let group = self.group(index)?;
         let valid = self.validity_of(group.first..group.first + group.column_ranges.len())?;
         let times = self.times()?;
@@ -356,8 +357,9 @@ impl<'a> Block<'a> {
     }
 
     /// Reads, verifies and decompresses a region.
-    fn region(&self, index: usize) -> Result<RegionContent, String> {
-        let &BlockRegion { offset, length, crc } = self.regions.get(index).ok_or("no such part")?;
+    fn region(&self, index: usize) -> Result<RegionContent, DecodeError> {
+        let &BlockRegion { offset, length, crc } =
+            self.regions.get(index).ok_or(DecodeError::Malformed("no such part"))?;
 
         // A region that came with the first read costs no further system call.
         let bytes = match self.front.get(offset..offset.saturating_add(length)) {
@@ -365,7 +367,7 @@ impl<'a> Block<'a> {
             None => self.data.bytes(offset, length)?,
         };
         if crc32c::crc32c(&bytes) != crc {
-            return Err(format!("part {index}: CRC32C mismatch"));
+            return Err(DecodeError::PartChecksum(index));
         }
         if bytes.is_empty() {
             return Ok(RegionContent::default());
@@ -374,7 +376,7 @@ impl<'a> Block<'a> {
         // The lowest bit says whether the bytes are compressed. Whatever follows them is Rice codes.
         let mut cursor = ByteCursor(&bytes);
         let head = cursor.varint()?;
-        let raw = usize::try_from(head >> 1).map_err(|e| e.to_string())?;
+        let raw = usize::try_from(head >> 1)?;
         if head & 1 == 0 {
             return Ok(RegionContent {
                 bytes: cursor.slice(raw)?.to_vec(),
@@ -384,9 +386,9 @@ impl<'a> Block<'a> {
 
         // Decompression allocates the declared length, so it is bounded first.
         if REGION_BYTES_MAX < raw {
-            return Err(format!("part {index}: invalid size"));
+            return Err(DecodeError::PartSize(index));
         }
-        let packed = usize::try_from(cursor.varint()?).map_err(|e| e.to_string())?;
+        let packed = usize::try_from(cursor.varint()?)?;
         Ok(RegionContent {
             bytes: decompress(cursor.slice(packed)?, raw)?,
             bits: cursor.0.to_vec(),
@@ -403,17 +405,18 @@ impl ColumnGroup {
         own_rows: Option<usize>,
         RowTimes { times, valid }: RowTimes<'_>,
         each: &mut impl FnMut(i64, u64),
-    ) -> Result<(), String> {
-        let place = column.checked_sub(self.first).ok_or(NOT_HERE)?;
-        let ColumnBytes { bytes, bits } = self.read(place).ok_or(NOT_HERE)?;
+    ) -> Result<(), DecodeError> {
+        let place = column.checked_sub(self.first).ok_or(DecodeError::Malformed(NOT_HERE))?;
+        let ColumnBytes { bytes, bits } =
+            self.read(place).ok_or(DecodeError::Malformed(NOT_HERE))?;
         let other = |place: u8| self.read(place.into());
 
         if let Some(rows) = own_rows {
             // Such a column starts with its count and its times, and never has a reference.
             let mut cursor = ByteCursor(bytes);
-            let count = usize::try_from(cursor.varint()?).map_err(|e| e.to_string())?;
+            let count = usize::try_from(cursor.varint()?)?;
             if rows < count {
-                return Err("a column has more samples than the block".to_owned());
+                return Err(DecodeError::Malformed("a column has more samples than the block"));
             }
             let times = take_times(&mut cursor, count)?;
             let mut at = times.iter();
@@ -464,8 +467,8 @@ impl DecodedGroup {
         kind: ColumnKind,
         bounds: TimeRange,
         out: &mut GatheredSeries,
-    ) -> Result<(), String> {
-        let place = column.checked_sub(self.group.first).ok_or(NOT_HERE)?;
+    ) -> Result<(), DecodeError> {
+        let place = column.checked_sub(self.group.first).ok_or(DecodeError::Malformed(NOT_HERE))?;
         let valid = self.valid.get(place).and_then(Option::as_deref);
         let sample = |time_ms, raw| Sample { time_ms, value: kind.value(raw) };
 
@@ -482,7 +485,7 @@ impl DecodedGroup {
         // Each value depends on the one before. A loop that does nothing else keeps its state in registers.
         RAW_VALUES.with_borrow_mut(|raws| {
             raws.resize(end.max(raws.len()), 0);
-            let read = self.group.read(place).ok_or(NOT_HERE)?;
+            let read = self.group.read(place).ok_or(DecodeError::Malformed(NOT_HERE))?;
             let other = |place: u8| self.group.read(place.into());
             let mut slots = raws.iter_mut();
             let emit = move |raw| slots.next().into_iter().for_each(|slot| *slot = raw);
@@ -517,8 +520,8 @@ impl DecodedGroup {
         &self,
         column: usize,
         each: &mut impl FnMut(i64, u64),
-    ) -> Result<(), String> {
-        let place = column.checked_sub(self.group.first).ok_or(NOT_HERE)?;
+    ) -> Result<(), DecodeError> {
+        let place = column.checked_sub(self.group.first).ok_or(DecodeError::Malformed(NOT_HERE))?;
         let rows = RowTimes {
             times: &self.times,
             valid: self.valid.get(place).and_then(Option::as_deref),
@@ -583,13 +586,13 @@ thread_local! {
     static RAW_VALUES: RefCell<Vec<u64>> = const { RefCell::new(Vec::new()) };
 }
 
-pub(crate) fn decompress(bytes: &[u8], length: usize) -> Result<Vec<u8>, String> {
+pub(crate) fn decompress(bytes: &[u8], length: usize) -> Result<Vec<u8>, DecodeError> {
     UNPACK.with_borrow_mut(|context| {
         let context = match context {
             Some(context) => context,
-            none => none.insert(Decompressor::new().map_err(|e| e.to_string())?),
+            none => none.insert(Decompressor::new()?),
         };
-        context.decompress(bytes, length).map_err(|e| e.to_string())
+        context.decompress(bytes, length).map_err(DecodeError::from)
     })
 }
 
@@ -609,7 +612,7 @@ mod tests {
 
     const META: BlockMeta = BlockMeta { source: 7, schema: 9, step_ms: 0 };
 
-    fn decode(bytes: &[u8]) -> Result<Vec<Vec<(i64, u64)>>, String> {
+    fn decode(bytes: &[u8]) -> Result<Vec<Vec<(i64, u64)>>, DecodeError> {
         let block = Block::open(BlockData::Memory(bytes))?;
         let (times, valid) = (block.times()?, block.validity()?);
         let mut out = Vec::new();

@@ -1,6 +1,7 @@
 //! When each column of a block has its first and its last sample.
 
 use super::{Block, CachedBytes, GROUP_COLUMNS};
+use crate::DecodeError;
 use crate::TimeRange;
 
 #[derive(Debug)]
@@ -11,7 +12,7 @@ pub(crate) enum ColumnLifetimes {
 }
 
 impl ColumnLifetimes {
-    pub(crate) fn of(block: &Block<'_>) -> Result<Self, String> {
+    pub(crate) fn of(block: &Block<'_>) -> Result<Self, DecodeError> {
         if block.has_own_times {
             let mut spans = vec![TimeRange::EMPTY; block.columns];
             for (index, spans) in spans.chunks_mut(GROUP_COLUMNS).enumerate() {

@@ -5,6 +5,8 @@
 //! mean of the steps (busy counters: noise around a slope). All arithmetic is on wrapping integers, so
 //! encoder and decoder cannot differ.
 
+use crate::DecodeError;
+
 /// How the next sample is guessed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Predictor {
@@ -102,9 +104,9 @@ impl Predictor {
     pub(crate) fn reconstruct(
         self,
         count: usize,
-        mut residual: impl FnMut() -> Result<u64, String>,
+        mut residual: impl FnMut() -> Result<u64, DecodeError>,
         mut each: impl FnMut(i64),
-    ) -> Result<(), String> {
+    ) -> Result<(), DecodeError> {
         if count == 0 {
             return Ok(());
         }

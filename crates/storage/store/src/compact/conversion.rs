@@ -25,7 +25,6 @@ pub(super) struct ConversionJob {
 
 impl Store {
     /// Returns how many segments and WAL files still wait to be encrypted.
-    #[doc(hidden)]
     #[must_use]
     pub fn files_to_encrypt(&self) -> usize {
         let segments = self.shared.segments().iter().filter(|s| s.awaits_encryption()).count();

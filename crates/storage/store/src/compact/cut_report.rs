@@ -1,7 +1,8 @@
 //! Tells operators and queries of the [cuts](super::size_cuts) that the size cap has made into a retention.
 
 use super::level::STEPS_MS;
-use crate::notices::{CUT_CAUSE, CUT_NOTICE, RetentionCut};
+use crate::Note;
+use crate::notices::RetentionCut;
 use crate::state::StoreState;
 use crate::{Store, TimeRange};
 use strobe_wire::sync::lock;
@@ -29,7 +30,6 @@ pub(super) fn refresh(shared: &StoreState, now_ms: i64) {
 
 impl Store {
     /// Returns what the size cap has removed within `range`, of what the retention would still keep.
-    #[doc(hidden)]
     #[must_use]
     pub fn retention_cut(&self, range: TimeRange) -> Option<RetentionCut> {
         let cuts = lock(&self.shared.size_cuts);
@@ -53,13 +53,12 @@ impl Store {
         let largest = cuts.largest.as_ref().map_or(&[][..], |(_, largest)| largest);
         let named =
             Vec::from_iter(largest.iter().map(|(name, share)| format!("{name} ({share} %)")));
-        let cause = if named.is_empty() { "" } else { CUT_CAUSE };
 
         // One cut may leave room for days, and the operator must not get an all-clear meanwhile.
         let is_nearly_full = self.shared.counts().segment_bytes > config.bytes_max / 4 * 3;
         let is_recent = now_ms.abs_diff(cuts.at_ms) < RECENT_MS;
         Some(RetentionCut {
-            text: format!("{CUT_NOTICE} {}{cause}{}", losses.join(" and "), named.join(", ")),
+            note: Note::RetentionCut { removed: losses.join(" and "), largest: named.join(", ") },
             largest: largest.first().map(|(name, _)| name.clone()).unwrap_or_default(),
             is_ongoing: config.bytes_max <= cuts.bytes_max && (is_nearly_full || is_recent),
         })

@@ -17,7 +17,6 @@ pub struct RemovalEstimate {
 
 impl Store {
     /// Returns what restrains its retention, here and in Redis.
-    #[doc(hidden)]
     #[must_use]
     pub fn expiry_limit(&self) -> &ExpiryLimit {
         &self.shared.expiry
@@ -38,25 +37,12 @@ impl Store {
         now_ms: i64,
         change: impl FnOnce(&mut StoreConfig),
     ) -> RemovalEstimate {
-        let keeps_spare = RetentionLimits::as_set(&self.shared).keeps_spare;
-        self.would_remove_with_spare(now_ms, keeps_spare, change)
-    }
-
-    /// Like [`Self::would_remove`], for a change as by [`Self::retune_with_spare`].
-    #[doc(hidden)]
-    #[must_use]
-    pub fn would_remove_with_spare(
-        &self,
-        now_ms: i64,
-        is_minimum: bool,
-        change: impl FnOnce(&mut StoreConfig),
-    ) -> RemovalEstimate {
         let before = RetentionLimits::as_set(&self.shared);
         let mut config = (*before.config).clone();
         change(&mut config);
         let after = RetentionLimits {
+            keeps_spare: config.is_raw_retention_minimum && !self.has_redis(),
             config: Arc::new(config),
-            keeps_spare: is_minimum && !self.has_redis(),
         };
 
         // What the present limits are about to remove anyway is not the change's doing.

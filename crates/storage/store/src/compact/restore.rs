@@ -74,7 +74,6 @@ const HEADROOM_SHARE: u64 = 8;
 
 impl crate::Store {
     /// Returns whether some raw samples stand in for minute rollups that were never made.
-    #[doc(hidden)]
     #[must_use]
     pub fn lacks_minutes(&self) -> bool {
         let horizon = self.shared.horizon();

@@ -5,6 +5,7 @@
 
 use super::bucket::ROLLUP_FIELDS;
 use super::level::step_end;
+use crate::DecodeError;
 use crate::block::encode::{BlockContent, LEVEL_SEALED, encode_spanning};
 use crate::block::{Block, GROUP_COLUMNS, RowTable, Sample, TimedColumn};
 use crate::deletion::{DeletedTimes, DeletionList};
@@ -178,7 +179,7 @@ impl JoinedSamples {
         }
     }
 
-    fn append(&mut self, block: &Block<'_>) -> Result<(), String> {
+    fn append(&mut self, block: &Block<'_>) -> Result<(), DecodeError> {
         match self {
             Self::Rows(rows) => rows.append(block.rows()?),
             Self::OwnTimes(columns) => {

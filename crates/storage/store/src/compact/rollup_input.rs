@@ -5,6 +5,7 @@ use super::counted_samples::CountedSamples;
 use super::coverage::FrameCoverage;
 use super::level::RollupLevel;
 use super::rollup_rows::RollupRows;
+use crate::DecodeError;
 use crate::TimeRange;
 use crate::block::{Block, ColumnGroup, GROUP_COLUMNS, RowTable, Sample};
 use crate::segment::sample_times::{SampleTimes, latest_in_step};
@@ -197,7 +198,7 @@ impl<'a> OpenedBlock<'a> {
         opened.ok()
     }
 
-    fn open(stored: &'a StoredBlock, schema: &Schema) -> Result<Self, String> {
+    fn open(stored: &'a StoredBlock, schema: &Schema) -> Result<Self, DecodeError> {
         let block = Block::open(stored.data())?;
         let (times, valid) = (block.times()?, block.validity()?);
         let is_rollup = block.meta.step_ms != 0;

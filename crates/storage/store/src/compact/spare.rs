@@ -23,7 +23,6 @@ pub(crate) struct RetentionLimits {
 
 /// Since when a store has raw samples.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[doc(hidden)]
 pub struct RawHistory {
     pub from_ms: i64,
     /// Whether it once had older ones.
@@ -34,50 +33,35 @@ pub struct RawHistory {
 
 impl Store {
     /// Returns the retentions that are set.
-    #[doc(hidden)]
     #[must_use]
     pub fn retention(&self) -> HeldRetention {
         let config = self.shared.config.read().unwrap_or_else(PoisonError::into_inner);
-        HeldRetention::of(&config, self.shared.spare.is_retention_minimum.load(Ordering::Relaxed))
+        HeldRetention::of(&config, config.is_raw_retention_minimum)
     }
 
     /// Keeps samples for at least these times, whatever is set now or later. The size cap still applies.
-    #[doc(hidden)]
     pub fn hold_retention(&self, held: HeldRetention) {
         *lock(&self.shared.spare.held) = held;
     }
 
-    /// Like [`Self::retune`], and says in the same step whether the raw retention is only a minimum.
-    #[doc(hidden)]
-    pub fn retune_with_spare(&self, is_minimum: bool, change: impl FnOnce(&mut StoreConfig)) {
-        self.retune(|config| {
-            change(config);
-            self.shared.spare.is_retention_minimum.store(is_minimum, Ordering::Relaxed);
-        });
-    }
-
     /// Says whether no query reads this store together with others. Only then may it be without minutes, because a
     /// query reads the same level from all stores.
-    #[doc(hidden)]
     pub fn set_standalone(&self, is_standalone: bool) {
         self.shared.spare.is_standalone.store(is_standalone, Ordering::Relaxed);
     }
 
     /// Has so many bytes of spare files removed, for the sake of the disk that holds this store's copy.
-    #[doc(hidden)]
     pub fn note_copy_shortfall(&self, bytes: u64) {
         self.shared.spare.copy_shortfall_bytes.store(bytes, Ordering::Relaxed);
     }
 
     /// Returns how long raw samples stay while there is room.
-    #[doc(hidden)]
     #[must_use]
     pub fn raw_age_max_ms(&self) -> i64 {
         RetentionLimits::as_set(&self.shared).kept_ms(0)
     }
 
     /// Returns `None` until samples have been sealed.
-    #[doc(hidden)]
     #[must_use]
     pub fn raw_history(&self) -> Option<RawHistory> {
         let from_ms = self.levels_from(TimeRange::new(i64::MIN, i64::MAX), None).raw_ms;
@@ -115,10 +99,9 @@ impl RetentionLimits {
     /// Returns the limits that apply once no earlier retention is held.
     pub(super) fn as_set(shared: &StoreState) -> Self {
         let config = shared.config.read().unwrap_or_else(PoisonError::into_inner);
-        let is_minimum = shared.spare.is_retention_minimum.load(Ordering::Relaxed);
 
         // A Redis can be attached at run time, and its space costs money.
-        let keeps_spare = is_minimum && shared.redis_history.get().is_none();
+        let keeps_spare = config.is_raw_retention_minimum && shared.redis_history.get().is_none();
         Self { config: Arc::clone(&config), keeps_spare }
     }
 

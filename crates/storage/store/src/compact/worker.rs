@@ -51,7 +51,6 @@ impl StoreWriter {
 
 impl Store {
     /// Runs `work` between two steps. Ask for [`StoreWriter::link_to`] in it, or commits may wait for a slow archive.
-    #[doc(hidden)]
     pub fn between_steps<T>(&self, work: impl FnOnce() -> T) -> T {
         self.shared.is_held.store(true, Ordering::Relaxed);
         drop(self.shared.stepping.lock());

@@ -104,14 +104,12 @@ impl DirectoryKeys {
     ///
     /// # Errors
     /// As [`Self::unlock`].
-    #[doc(hidden)]
     pub fn unlock_other(&self, dir: &Path) -> io::Result<()> {
         let masters = lock(&self.masters).clone();
         Self::unlock(dir, masters, KeyAccess::Use).map(drop)
     }
 
     /// Returns whether the keyring in `dir` could not be opened with this directory's newest master key alone.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_older_key_needed_by(&self, dir: &Path) -> bool {
         let other = Keyring::load(dir).ok().flatten();

@@ -12,6 +12,7 @@
 //! That is not so for a reader that moves on, as a rule does. It would leave groups in the cache that nobody
 //! reads again, so its reads are only counted until a group has had several.
 
+use crate::DecodeError;
 use crate::block::{CachedBytes, DecodedGroup};
 use foldhash::{HashMap, HashSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -95,8 +96,8 @@ impl<T: CachedBytes> BlockCache<T> {
         &self,
         key: GroupKey,
         admission: CacheAdmission,
-        read: impl FnOnce() -> Result<T, String>,
-    ) -> Result<Arc<T>, String> {
+        read: impl FnOnce() -> Result<T, DecodeError>,
+    ) -> Result<Arc<T>, DecodeError> {
         let (BlockLocation::Segment(_, number) | BlockLocation::Young(number)) = key.block;
         // Offsets of blocks share their low bits at most by chance.
         let shard = usize::try_from(number ^ number >> 9).unwrap_or(0) % SHARDS;
@@ -311,7 +312,7 @@ mod tests {
         assert_eq!(read, 2_000, "the first is used always, the others once");
         assert!(pieces.bytes() <= 64 << 10, "{}", pieces.bytes());
         assert!(32 << 10 < pieces.bytes() * 2, "{}", pieces.bytes());
-        assert!(pieces.find_or_read(key(5_000), AtOnce, || Err("broken".into())).is_err());
+        assert!(pieces.find_or_read(key(5_000), AtOnce, || Err(DecodeError::Truncated)).is_err());
         assert!(
             pieces.find_or_read(key(5_000), AtOnce, || Ok(DecodedGroup::of_bytes(1))).is_ok(),
             "an error is not kept"

@@ -25,7 +25,6 @@ use strobe_wire::ids::HostId;
 use strobe_wire::schema::Labels;
 
 /// An interruption, and how far the searches for it have come.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct SearchedHost {
     pub interruption: HostInterruption,
@@ -36,7 +35,6 @@ pub struct SearchedHost {
 }
 
 /// Series of one host that need a stale marker.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct EndedSeries {
     pub(crate) host: HostId,
@@ -45,7 +43,6 @@ pub struct EndedSeries {
 }
 
 /// One search, for several hosts.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct EndSearch {
     hosts: Vec<HostEvidence>,

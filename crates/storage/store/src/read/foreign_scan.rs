@@ -8,6 +8,7 @@ use super::rollup_merge::RollupMerge;
 use super::scan::SampleSink;
 use super::scan_buffers::ScanBuffers;
 use super::selected_part::SelectedPart;
+use crate::DecodeError;
 use crate::block::GatheredSeries;
 use crate::block::{Block, BlockData, GROUP_COLUMNS};
 use crate::compact::horizon::ResolutionFloors;
@@ -33,7 +34,7 @@ struct ForeignColumn<'a> {
 }
 
 /// Reads one block, or says why it is damaged.
-type ReadBlock<'r> = dyn FnMut(&BlockAddress, &Block<'_>) -> Result<(), String> + 'r;
+type ReadBlock<'r> = dyn FnMut(&BlockAddress, &Block<'_>) -> Result<(), DecodeError> + 'r;
 
 impl Store {
     /// Adds the foreign stores' samples to `buffers.gathered`.
@@ -202,7 +203,7 @@ impl Store {
             let done = Block::open(BlockData::Memory(bytes)).and_then(|block| {
                 // Checksums show that a block is intact, but not that Redis had it under the right key.
                 if (block.meta.source, block.meta.schema) != (source, address.schema) {
-                    return Err("it belongs to another host or section".to_owned());
+                    return Err(DecodeError::WrongBlock);
                 }
                 read(address, &block)
             });

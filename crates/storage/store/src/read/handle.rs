@@ -4,6 +4,7 @@ use super::block_cache::CacheCounts;
 use super::peer_parts::PeerParts;
 use super::segment_view::SegmentView;
 use super::snapshot::StoreSnapshot;
+use crate::Note;
 use crate::compact::horizon::{ResolutionFloors, RetentionHorizon};
 use crate::compact::level::{HOURS, MINUTES, RollupLevel};
 use crate::counts::SegmentSummary;
@@ -94,14 +95,12 @@ impl Store {
     }
 
     /// Returns a mark that is no later than what this handle reads from now on.
-    #[doc(hidden)]
     #[must_use]
     pub fn change_mark(&self) -> ChangeMark {
         self.snapshot().map_or_else(|| self.shared.changes.mark(), |snapshot| snapshot.change_mark)
     }
 
     /// Returns the time before which no sample has changed since this store's mark among `marks`.
-    #[doc(hidden)]
     #[must_use]
     pub fn unchanged_before_ms(&self, marks: &[ChangeMark]) -> i64 {
         self.shared.changes.unchanged_before_ms(marks)
@@ -144,8 +143,13 @@ impl Store {
     }
 
     /// Counts an unreadable block, logs it, and adds a warning to the query.
-    pub(crate) fn report_corrupt(&self, path: &Path, offset: u64, why: &str) {
-        if why.contains(strobe_journal::cold::UNREADABLE) {
+    pub(crate) fn report_corrupt(
+        &self,
+        path: &Path,
+        offset: u64,
+        why: &(dyn std::error::Error + 'static),
+    ) {
+        if strobe_journal::cold::is_archive_failure(why) {
             return self.note(format!("samples are missing: {why}"));
         }
         let counts = self.shared.update_counts(|counts| counts.blocks_corrupt += 1);
@@ -174,7 +178,7 @@ impl Store {
                 None
             }
             Err(error) => {
-                self.report_corrupt(&segment.path, 0, &error.to_string());
+                self.report_corrupt(&segment.path, 0, &error);
                 None
             }
         }
@@ -188,7 +192,6 @@ impl Store {
     }
 
     /// Returns a schema that has been announced or has samples. It may have to be read from the disk.
-    #[doc(hidden)]
     #[must_use]
     pub fn schema(&self, id: SchemaId) -> Option<Arc<Schema>> {
         self.shared.schemas.get(id.0)
@@ -218,40 +221,42 @@ impl Store {
     }
 
     /// Adds a warning to this handle's query.
-    pub fn note(&self, text: String) {
+    pub fn note(&self, note: impl Into<Note>) {
         if let Some(query) = &self.query {
-            query.warn(text);
+            query.warn(note.into());
         }
     }
 
     /// Returns the warnings that were collected since [`Store::for_query`].
     #[must_use]
-    pub fn warnings(&self) -> Vec<String> {
+    pub fn warnings(&self) -> Vec<Note> {
         self.query.as_ref().map(|query| query.warnings()).unwrap_or_default()
     }
 
-    /// Returns what a size cap has removed, or a restore has lost, of the times that this query has read.
-    #[doc(hidden)]
+    /// Returns the texts of the warnings.
     #[must_use]
-    pub fn notices(&self) -> Vec<String> {
+    pub fn warning_texts(&self) -> Vec<String> {
+        self.warnings().iter().map(Note::to_string).collect()
+    }
+
+    /// Returns what a size cap has removed, or a restore has lost, of the times that this query has read.
+    #[must_use]
+    pub fn notices(&self) -> Vec<Note> {
         self.query.as_ref().map(|query| query.notices()).unwrap_or_default()
     }
 
-    /// Has the queries of each time get its notice, in place of earlier ones.
-    #[doc(hidden)]
-    pub fn set_gaps(&self, gaps: Vec<crate::DataGap>) {
+    /// Sets the times that restores have lost. A query of such a time gets a notice.
+    pub fn set_gaps(&self, gaps: Vec<crate::TimeRange>) {
         *strobe_wire::sync::lock(&self.shared.gaps) = gaps;
     }
 
     /// Counts the pushed samples that came while another value for their time was still in memory, and are ignored.
-    #[doc(hidden)]
     #[must_use]
     pub fn conflicting_samples(&self) -> u64 {
         self.shared.conflicts.load(Ordering::Relaxed)
     }
 
     /// Returns why sealing or retention fails, once it has done so for minutes.
-    #[doc(hidden)]
     #[must_use]
     pub fn lasting_failure(&self, now_ms: i64) -> Option<String> {
         self.shared.failures.lasting(now_ms)
@@ -266,7 +271,6 @@ impl Store {
     }
 
     /// Returns the time of the newest sample in a segment.
-    #[doc(hidden)]
     #[must_use]
     pub fn newest_sealed_ms(&self) -> Option<i64> {
         self.shared.segments().iter().map(|segment| segment.last_ms).max()
@@ -279,7 +283,6 @@ impl Store {
     }
 
     /// Returns the settings in force, which a fleet configuration may have changed.
-    #[doc(hidden)]
     #[must_use]
     pub fn active_config(&self) -> StoreConfig {
         StoreConfig::clone(&self.shared.config())

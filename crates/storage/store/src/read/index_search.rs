@@ -30,7 +30,6 @@ pub(super) struct GroupMatch<'a> {
 
 impl Store {
     /// Makes the indexes that the first queries would otherwise wait for, the newest first and while there is room.
-    #[doc(hidden)]
     pub fn index_ended_series(&self, is_wanted: impl Fn() -> bool) {
         let directory = &self.shared.directory;
         for group in directory.snapshot(TimeRange::ALL, &[]).groups.iter().rev() {

@@ -5,8 +5,8 @@
 
 use super::finder::SeriesFinder;
 use super::matching::CompiledMatcher;
+use crate::Note;
 use crate::continuity::{AwaitedHost, AwaitedHostsClock, LateHosts};
-use crate::notices::LATE_NOTICE;
 use crate::write::head::{SeriesSource, SourceState};
 use crate::write::stale_markers::LOOKBACK_MS;
 use crate::{LabelMatcher, Store, StoreError, TimeRange};
@@ -16,7 +16,6 @@ use strobe_wire::sync::lock;
 
 impl Store {
     /// Replaces the hosts whose newest samples may still come.
-    #[doc(hidden)]
     pub fn set_awaited_hosts(&self, hosts: impl Iterator<Item = AwaitedHost>) {
         let by_source = hosts.map(|awaited| (awaited.host.0, awaited)).collect();
         *lock(&self.shared.late_hosts.awaited) = Arc::new(by_source);
@@ -24,13 +23,11 @@ impl Store {
 
     /// Sets the wall time after which all hosts count as awaited. After a pause of the broker, a query may run before
     /// the thread that keeps the list.
-    #[doc(hidden)]
     pub fn set_awaited_hosts_expiry(&self, expiry_ms: i64) {
         lock(&self.shared.late_hosts.clock).expiry_ms = Some(expiry_ms);
     }
 
     /// Records when a host began to send its spool, or that it has finished.
-    #[doc(hidden)]
     pub fn set_replay(&self, host: HostId, began_ms: Option<i64>) {
         let mut replays = lock(&self.shared.late_hosts.replays_began_ms);
         match began_ms {
@@ -39,32 +36,21 @@ impl Store {
         };
     }
 
-    /// Leaves the notice out of this handle's query. Brokers up to 0.1.2 would take it for a warning, and hold up rules.
-    #[doc(hidden)]
-    pub fn omit_late_notice(&self) {
-        if let Some(query) = &self.query {
-            query.omit_late_notice();
-        }
-    }
-
-    /// Returns the notice if this handle's query has it, from this broker or another.
-    #[doc(hidden)]
+    /// Returns whether this handle's query has the notice, from this broker or another.
     #[must_use]
-    pub fn late_notice(&self) -> Option<&'static str> {
-        self.notices().iter().any(|text| text.contains(LATE_NOTICE)).then_some(LATE_NOTICE)
+    pub fn has_late_notice(&self) -> bool {
+        self.notices().iter().any(|note| *note.cause() == Note::LateSamples)
     }
 
     /// Adds the notice to this handle's query.
-    #[doc(hidden)]
     pub fn note_lateness(&self) {
-        self.note(LATE_NOTICE.to_owned());
+        self.note(Note::LateSamples);
     }
 
     /// Returns whether [`Self::select`] would add the notice, for a reader that keeps its selection.
     ///
     /// # Errors
     /// A pattern is invalid.
-    #[doc(hidden)]
     pub fn has_late_hosts(
         &self,
         matchers: &[LabelMatcher],

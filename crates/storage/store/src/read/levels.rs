@@ -29,7 +29,6 @@ impl Store {
     ///
     /// Once the `peers` have answered, it also considers what they have said of their levels, and the stores in Redis
     /// that none of them has answered for.
-    #[doc(hidden)]
     #[must_use]
     pub fn levels_from(&self, range: TimeRange, peers: Option<&PeerParts>) -> WholeFrom {
         let readers = match peers {

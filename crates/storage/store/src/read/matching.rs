@@ -93,7 +93,6 @@ impl CompiledMatcher {
     }
 
     /// Returns all values that match, if the matcher lists them.
-    #[doc(hidden)]
     #[must_use]
     pub fn listed_values(&self) -> Option<Vec<&str>> {
         match &self.predicate {

@@ -55,7 +55,6 @@ impl LabelQuestion {
     ///
     /// # Errors
     /// It exceeds `bytes_max`.
-    #[doc(hidden)]
     pub fn check_size(&self, texts: &[String]) -> Result<(), StoreError> {
         self.check_bytes(texts.iter().map(|text| text.len() + SEPARATORS).sum())
     }
@@ -371,7 +370,7 @@ mod tests {
     use super::*;
     use crate::tests::{Place, T0, row};
     use crate::{
-        MatchOp, PageDepth, PageRequest, PeerParts, RemoteSeries, StoreWriter, newest_page,
+        MatchOp, PAGE_VERSION, PageDepth, PageRequest, PeerParts, RemoteSeries, StoreWriter,
     };
     use std::collections::BTreeSet;
     use strobe_wire::ids::HostId;
@@ -487,7 +486,7 @@ mod tests {
                 // Series are not counted.
                 limits: ScanLimits { series_max: 0, samples_max: 0 },
                 next: None,
-                version: newest_page(),
+                version: PAGE_VERSION,
                 shares: false,
             };
             let page = there.0.page_of_labels(&wanted, &question, &|| false).unwrap();

@@ -58,7 +58,6 @@ impl Store {
     ///
     /// # Errors
     /// The question is malformed.
-    #[doc(hidden)]
     pub fn answer_end_search(&self, question: &str) -> Result<Vec<u8>, serde_json::Error> {
         let mut series_count = 0;
         let mut answers = Vec::new();

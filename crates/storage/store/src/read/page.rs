@@ -5,8 +5,7 @@
 
 use super::levels::Resolution;
 use super::names::LabelQuestion;
-use super::page_format::{PageCursor, PeerPage, newest, put_text};
-use super::peer_horizon;
+use super::page_format::{PageCursor, PeerPage, VERSION, put_text};
 use super::rollup_scan::RollupSeries;
 use super::scan_buffers::ScanBuffers;
 use super::selected_part::SelectedPart;
@@ -35,10 +34,8 @@ pub struct PageRequest {
     /// Where the last page ended.
     pub next: Option<PageCursor>,
     /// The newest page version that the requester can read.
-    #[serde(default = "first_version")]
     pub version: u8,
     /// Whether the requester reads other stores' blocks in Redis itself.
-    #[serde(default)]
     pub shares: bool,
 }
 
@@ -105,7 +102,7 @@ impl Store {
         is_abandoned: &dyn Fn() -> bool,
     ) -> Result<Vec<u8>, StoreError> {
         let mut page = PeerPage { store: self.redis_store_id(), ..PeerPage::default() };
-        let version = request.version.min(newest());
+        let version = request.version.min(VERSION);
 
         // If raw samples do not reach back far enough, the requester has to ask again for rollups.
         if let PageDepth::Samples(Some(window_ms)) = request.depth {
@@ -114,7 +111,9 @@ impl Store {
                     page.coarser_ms = Some(step_ms);
                     return Ok(page.write(version, 0, &[]));
                 }
-                Resolution::RawFrom { from_ms } => page.notes.push(peer_horizon::raw_note(from_ms)),
+                Resolution::RawFrom { from_ms } => {
+                    page.notes.raw_from_ms = Some(after_row(from_ms))
+                }
                 Resolution::Raw => {}
             }
         }
@@ -123,7 +122,7 @@ impl Store {
         if request.depth == PageDepth::Rolled(MINUTES.step_ms.into()) {
             let from_ms = self.levels_from(request.range, None).minutes_ms;
             if request.range.start_ms < from_ms {
-                page.notes.push(peer_horizon::minutes_note(from_ms));
+                page.notes.minutes_from_ms = Some(after_row(from_ms));
             }
         }
 
@@ -142,7 +141,7 @@ impl Store {
         bytes_max: usize,
         is_abandoned: &dyn Fn() -> bool,
     ) -> Result<Vec<u8>, StoreError> {
-        let version = request.version.min(newest());
+        let version = request.version.min(VERSION);
         let cursor = request.next.as_ref();
         let cursor = cursor.map(|n| (u128::from_str_radix(&n.source, 16).unwrap_or(0), n));
         let (mut body, mut count) = (Vec::new(), 0);
@@ -158,9 +157,8 @@ impl Store {
                 Some((source, next)) if id == source => {
                     // Each page selects anew. If the series have changed, the cursor's index may point
                     // elsewhere.
-                    let is_same = |sent| sent == part.checksum_of_first(next.series);
-                    if !next.sent.map_or(next.of == series_count, is_same) {
-                        page.notes.push(CHANGED.to_owned());
+                    if next.sent != part.checksum_of_first(next.series) {
+                        page.notes.others.push(CHANGED.to_owned().into());
                     }
                     next.series
                 }
@@ -183,14 +181,14 @@ impl Store {
                     source: format!("{id:032x}"),
                     series: end,
                     of: series_count,
-                    sent: Some(part.checksum_of_first(end)),
+                    sent: part.checksum_of_first(end),
                 });
                 break;
             }
         }
 
         // Damage and Redis failures on this side become warnings of the requester's query.
-        page.notes.extend(self.warnings().into_iter().chain(self.notices()));
+        page.notes.others.extend(self.warnings().into_iter().chain(self.notices()));
         Ok(page.write(version, count, &body))
     }
 
@@ -239,12 +237,7 @@ impl Store {
                     Ok(())
                 };
 
-                // Before version 3 the requester adds up all rows, and cannot use their tags.
-                if request.version.min(newest()) < 3 {
-                    self.scan_rolled(&rest, request.range, step_ms, &mut buffers, visit)
-                } else {
-                    self.scan_tagged(&rest, request.range, step_ms, &mut buffers, visit)
-                }
+                self.scan_tagged(&rest, request.range, step_ms, &mut buffers, visit)
             }
         };
         match scanned {
@@ -257,6 +250,11 @@ impl Store {
         sections.close_section(id, step_ms);
         Ok(EncodedPart { sections, end })
     }
+}
+
+/// A horizon is the millisecond after a rollup's row, whose time is a whole second.
+fn after_row(from_ms: i64) -> i64 {
+    from_ms / 1000 * 1000 + 1
 }
 
 impl PageSections {
@@ -356,10 +354,6 @@ fn put_source(out: &mut Vec<u8>, part: &SelectedPart, sections: &PageSections) {
     }
     put_varint(out, sections.count);
     out.extend(&sections.out);
-}
-
-fn first_version() -> u8 {
-    1
 }
 
 /// The target size of a page, which it may exceed by one block.

@@ -1,17 +1,22 @@
 //! The bytes of a page, which carries part of a selection from one broker to another.
 //!
 //! ```text
-//! page:   version, (from 2 on) store id in Redis 8, step that would answer instead varint, notes, next,
+//! page:   version, store id in Redis 8, step that would answer instead varint, notes, next,
 //!         zstd(sources)
 //! source: id 16, labels, sections varint, (schema: length varint, bytes; block: length varint, bytes)…
 //! ```
 //!
 //! A section is a list of columns and a block. The block holds their samples, each column with its own
-//! times, or their rollup rows; from version 3 on each row says which step it covers. A page of names has
+//! times, or their rollup rows, each of which says which step it covers. A page of names has
 //! no blocks.
+//!
+//! Each note is a text: the JSON of a `SentNote`, or in version 3 a sentence (`released_notes`).
 
+use super::released_notes;
+use crate::DecodeError;
 use crate::block::codec::{ByteCursor, put_varint};
 use crate::segment::schema_codec::take_schema;
+use crate::{Note, TimeRange};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use strobe_wire::limits::MESSAGE_BYTES_MAX;
@@ -24,11 +29,10 @@ pub struct PageCursor {
     pub(super) source: String,
     /// The next series of that source.
     pub(super) series: usize,
-    /// How many series the source had, to detect a change between pages.
+    /// How many series the source had. Only version 0.1.3 needs it.
     pub(super) of: usize,
-    /// A checksum of the series before `series`, to detect a change of order. An older requester drops it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) sent: Option<u32>,
+    /// A checksum of the series before `series`, to detect a change of order.
+    pub(super) sent: u32,
 }
 
 /// A decoded page.
@@ -36,12 +40,32 @@ pub struct PageCursor {
 pub(crate) struct PeerPage {
     /// Set if only rollups of this step reach back far enough. The page is otherwise empty then.
     pub(crate) coarser_ms: Option<i64>,
-    /// The sender's store id in Redis. `None` without Redis, and in version 1.
+    /// The sender's store id in Redis. `None` without Redis.
     pub(crate) store: Option<u64>,
-    /// Warnings about missing data.
-    pub(crate) notes: Vec<String>,
+    pub(crate) notes: PageNotes,
     pub(crate) next: Option<PageCursor>,
     pub(crate) sources: Vec<PageSource>,
+}
+
+/// What a page says of the data that its sender lacks.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(crate) struct PageNotes {
+    /// Raw samples are complete only from then on. The requester plans by this, so that every broker plans alike.
+    pub(crate) raw_from_ms: Option<i64>,
+    /// The same for minutes.
+    pub(crate) minutes_from_ms: Option<i64>,
+    pub(crate) others: Vec<Note>,
+}
+
+/// One part of [`PageNotes`]. The names are a format.
+#[derive(Serialize, Deserialize)]
+enum SentNote {
+    RawFrom(i64),
+    MinutesFrom(i64),
+    RetentionCut { removed: String, largest: String },
+    RestoreGap(TimeRange),
+    LateSamples,
+    Incomplete(String),
 }
 
 #[derive(Debug)]
@@ -54,13 +78,13 @@ pub(crate) struct PageSource {
 impl PeerPage {
     pub(super) fn write(&self, version: u8, count: u64, sources: &[u8]) -> Vec<u8> {
         let mut out = vec![version];
-        if 1 < version {
-            out.extend(self.store.unwrap_or(0).to_le_bytes());
-        }
+        out.extend(self.store.unwrap_or(0).to_le_bytes());
 
         put_varint(&mut out, self.coarser_ms.map_or(0, i64::unsigned_abs));
-        put_varint(&mut out, self.notes.len() as u64);
-        self.notes.iter().for_each(|note| put_text(&mut out, note));
+        let notes =
+            if version < VERSION { released_notes::write(&self.notes) } else { self.notes.write() };
+        put_varint(&mut out, notes.len() as u64);
+        notes.iter().for_each(|note| put_text(&mut out, note));
         let next = self.next.as_ref().map(|next| serde_json::to_string(next).unwrap_or_default());
         put_text(&mut out, &next.unwrap_or_default());
         put_varint(&mut out, count);
@@ -72,35 +96,37 @@ impl PeerPage {
     }
 
     /// Decodes a page from another broker.
-    pub(crate) fn read(bytes: &[u8]) -> Result<Self, String> {
+    pub(crate) fn read(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut cursor = ByteCursor(bytes);
         let [version] = cursor.array::<1>()?;
-        if !(1..=newest()).contains(&version) {
-            return Err(format!(
-                "its page has format version {version}, but this broker supports 1 to {}",
-                newest()
-            ));
+        if !(RELEASED_VERSION..=VERSION).contains(&version) {
+            return Err(DecodeError::PageVersion {
+                found: version,
+                oldest: RELEASED_VERSION,
+                newest: VERSION,
+            });
         }
 
         // Zero and the empty text stand for absent fields.
-        let store = if 1 < version { Some(u64::from_le_bytes(cursor.array()?)) } else { None };
-        let store = store.filter(|store| *store != 0);
+        let store = Some(u64::from_le_bytes(cursor.array()?)).filter(|store| *store != 0);
         let coarser_ms = i64::try_from(cursor.varint()?).ok().filter(|step| *step != 0);
         let mut notes = Vec::new();
         for _ in 0..cursor.varint()? {
             notes.push(take_text(&mut cursor)?);
         }
+        let notes =
+            if version < VERSION { released_notes::read(notes) } else { PageNotes::read(&notes)? };
         let next = take_text(&mut cursor)?;
         let next = match next.as_str() {
             "" => None,
-            text => Some(serde_json::from_str(text).map_err(|why| why.to_string())?),
+            text => Some(serde_json::from_str(text)?),
         };
 
         // Decompression allocates the length that the peer declares, so it is bounded first.
         let (count, length) = (cursor.varint()?, cursor.varint()?);
         let length = usize::try_from(length).ok().filter(|length| *length <= MESSAGE_BYTES_MAX);
-        let length = length.ok_or("its page is too large")?;
-        let body = zstd::bulk::decompress(cursor.0, length).map_err(|why| why.to_string())?;
+        let length = length.ok_or(DecodeError::Malformed("its page is too large"))?;
+        let body = zstd::bulk::decompress(cursor.0, length)?;
 
         // `count` comes from the peer too, so nothing is reserved by it.
         let mut cursor = ByteCursor(&body);
@@ -112,7 +138,41 @@ impl PeerPage {
     }
 }
 
-fn take_source(cursor: &mut ByteCursor<'_>) -> Result<PageSource, String> {
+impl PageNotes {
+    fn write(&self) -> Vec<String> {
+        let horizons = [
+            self.raw_from_ms.map(SentNote::RawFrom),
+            self.minutes_from_ms.map(SentNote::MinutesFrom),
+        ];
+        let others = self.others.iter().cloned().map(|note| match note {
+            Note::RetentionCut { removed, largest } => SentNote::RetentionCut { removed, largest },
+            Note::RestoreGap(span) => SentNote::RestoreGap(span),
+            Note::LateSamples => SentNote::LateSamples,
+            other => SentNote::Incomplete(other.to_string()),
+        });
+        let all = horizons.into_iter().flatten().chain(others);
+        all.map(|note| serde_json::to_string(&note).expect("it has no map")).collect()
+    }
+
+    fn read(texts: &[String]) -> serde_json::Result<Self> {
+        let mut notes = Self::default();
+        for text in texts {
+            match serde_json::from_str(text)? {
+                SentNote::RawFrom(from_ms) => notes.raw_from_ms = Some(from_ms),
+                SentNote::MinutesFrom(from_ms) => notes.minutes_from_ms = Some(from_ms),
+                SentNote::RetentionCut { removed, largest } => {
+                    notes.others.push(Note::RetentionCut { removed, largest })
+                }
+                SentNote::RestoreGap(span) => notes.others.push(Note::RestoreGap(span)),
+                SentNote::LateSamples => notes.others.push(Note::LateSamples),
+                SentNote::Incomplete(text) => notes.others.push(Note::Incomplete(text)),
+            }
+        }
+        Ok(notes)
+    }
+}
+
+fn take_source(cursor: &mut ByteCursor<'_>) -> Result<PageSource, DecodeError> {
     let id = cursor.u128()?;
     let mut labels = Vec::new();
     for _ in 0..cursor.varint()? {
@@ -133,19 +193,17 @@ pub(super) fn put_text(out: &mut Vec<u8>, text: &str) {
     out.extend(text.as_bytes());
 }
 
-fn take_text(cursor: &mut ByteCursor<'_>) -> Result<String, String> {
-    String::from_utf8(take_bytes(cursor)?.to_vec()).map_err(|why| why.to_string())
+fn take_text(cursor: &mut ByteCursor<'_>) -> Result<String, DecodeError> {
+    String::from_utf8(take_bytes(cursor)?.to_vec()).map_err(DecodeError::from)
 }
 
-fn take_bytes<'a>(cursor: &mut ByteCursor<'a>) -> Result<&'a [u8], String> {
-    let length = usize::try_from(cursor.varint()?).map_err(|why| why.to_string())?;
+fn take_bytes<'a>(cursor: &mut ByteCursor<'a>) -> Result<&'a [u8], DecodeError> {
+    let length = usize::try_from(cursor.varint()?)?;
     cursor.slice(length)
 }
 
-/// Returns the newest page version that this broker writes. It reads all earlier ones too.
-pub fn newest() -> u8 {
-    if strobe_wire::message::is_previous() { VERSION - 1 } else { VERSION }
-}
-
-const VERSION: u8 = 3;
+/// The newest version of a page that this broker writes and reads.
+pub const VERSION: u8 = 4;
+/// That of version 0.1.3.
+pub(super) const RELEASED_VERSION: u8 = 3;
 const PACK_LEVEL: i32 = 1;

@@ -5,7 +5,7 @@
 //! was in flight when one of them died, counts once. The same holds for rollups ([`super::rollup_merge`]).
 
 use super::page_format::{PageCursor, PeerPage};
-use super::peer_horizon;
+use crate::DecodeError;
 use crate::block::{Block, BlockData};
 use crate::compact::bucket::ROLLUP_FIELDS;
 use crate::compact::horizon::RetentionHorizon;
@@ -41,7 +41,7 @@ pub struct PageSummary {
     /// The peer asks to be queried for rollups of this step instead.
     pub coarser_ms: Option<i64>,
     /// Warnings about missing data.
-    pub notes: Vec<String>,
+    pub notes: Vec<crate::Note>,
 }
 
 impl PeerParts {
@@ -58,12 +58,12 @@ impl PeerParts {
     ///
     /// # Errors
     /// The page is damaged, or the pages together are too large.
-    pub fn take(&self, bytes: &[u8]) -> Result<PageSummary, String> {
+    pub fn take(&self, bytes: &[u8]) -> Result<PageSummary, DecodeError> {
         let page = PeerPage::read(bytes)?;
         let mut held = self.bytes.lock().unwrap_or_else(PoisonError::into_inner);
         *held = held.saturating_add(bytes.len());
         if BYTES_MAX < *held {
-            return Err(format!("received more than {} MiB from other brokers", BYTES_MAX >> 20));
+            return Err(DecodeError::PagesTooLarge(BYTES_MAX));
         }
         drop(held);
 
@@ -90,14 +90,11 @@ impl PeerParts {
         }
 
         let mut horizon = self.horizon.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut notes = Vec::new();
-        for note in page.notes {
-            match peer_horizon::parse(&note) {
-                Some(stated) => *horizon = horizon.latest(stated),
-                None => notes.push(note),
-            }
-        }
-        Ok(PageSummary { next: page.next, coarser_ms: page.coarser_ms, notes })
+        *horizon = horizon.latest(RetentionHorizon {
+            raw_ms: page.notes.raw_from_ms.unwrap_or(i64::MIN),
+            minutes_ms: page.notes.minutes_from_ms.unwrap_or(i64::MIN),
+        });
+        Ok(PageSummary { next: page.next, coarser_ms: page.coarser_ms, notes: page.notes.others })
     }
 
     /// Returns how many bytes have arrived.
@@ -109,7 +106,6 @@ impl PeerParts {
     ///
     /// # Errors
     /// What has arrived is more than a query may scan, or nearly as much as a selection may hold.
-    #[doc(hidden)]
     pub fn check_room(&self, limits: &ScanLimits) -> Result<(), StoreError> {
         // A row has a tag beside its fields, and counts as one sample.
         let is_rolled = self.origin == SourceOrigin::PeerRollups;
@@ -137,7 +133,7 @@ impl PeerParts {
 }
 
 /// Returns how many values the block has.
-fn add_block(section: &mut HeadSection, bytes: Arc<Vec<u8>>) -> Result<u64, String> {
+fn add_block(section: &mut HeadSection, bytes: Arc<Vec<u8>>) -> Result<u64, DecodeError> {
     // The block is decoded in full now, so that damage rejects the page instead of showing mid-scan.
     let block = Block::open(BlockData::Memory(&bytes))?;
     let values = block.check()?;

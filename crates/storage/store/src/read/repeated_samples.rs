@@ -10,7 +10,6 @@ use std::collections::HashSet;
 impl Store {
     /// Returns the batch without the samples that are stored with the same time and value. It searches only for old
     /// samples, and only if repeating all that is stored would exceed the size cap.
-    #[doc(hidden)]
     #[must_use]
     pub fn without_repeats(&self, batch: SampleBatch, now_ms: i64) -> SampleBatch {
         let is_history = batch.len() >= SAMPLES_PER_SERIES_MIN * batch.series_count()

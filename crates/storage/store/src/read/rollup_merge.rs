@@ -14,6 +14,7 @@
 //! marked, and queries that use it warn.
 
 use super::rollup_rows::RowsByTime;
+use crate::DecodeError;
 use crate::TimeRange;
 use crate::block::{Block, DecodedGroup, GROUP_COLUMNS};
 use crate::compact::bucket::{
@@ -80,7 +81,7 @@ impl RollupMerge {
         column: usize,
         columns: usize,
         bounds: TimeRange,
-    ) -> Result<(), String> {
+    ) -> Result<(), DecodeError> {
         let sample_times = column_in_trailer(block.trailer(), column).unwrap_or_default();
         self.add_timed_block(block, column, columns, bounds, &sample_times)
     }
@@ -93,7 +94,7 @@ impl RollupMerge {
         columns: usize,
         bounds: TimeRange,
         sample_times: &[i64],
-    ) -> Result<(), String> {
+    ) -> Result<(), DecodeError> {
         let times = StepTimes::new(sample_times, block.meta.step_ms);
         let series =
             RollupColumn { column, columns, block_columns: block.columns, times: Some(&times) };
@@ -105,8 +106,8 @@ impl RollupMerge {
         &mut self,
         series: &RollupColumn<'_>,
         bounds: TimeRange,
-        load_group: &mut dyn FnMut(usize) -> Result<Arc<DecodedGroup>, String>,
-    ) -> Result<(), String> {
+        load_group: &mut dyn FnMut(usize) -> Result<Arc<DecodedGroup>, DecodeError>,
+    ) -> Result<(), DecodeError> {
         let RollupColumn { column, columns, block_columns, times } = *series;
 
         // A page has a column of tags after each series' fields. A stored block has one for all series.

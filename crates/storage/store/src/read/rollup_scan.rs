@@ -12,6 +12,7 @@ use super::scan::{LazyBlock, has_left_head};
 use super::scan_buffers::ScanBuffers;
 use super::segment_view::{SegmentSlice, SegmentView};
 use super::selected_part::SelectedPart;
+use crate::DecodeError;
 use crate::block::{Block, BlockData, GROUP_COLUMNS};
 use crate::compact::bucket::{ROLLUP_FIELDS, RollupBucket, encode_plain_tag, encode_step};
 use crate::compact::level::{HOURS, MINUTES, MergedWindows, RollupLevel, step_end};
@@ -44,7 +45,6 @@ pub struct RollupSeries {
 
 /// What a rollup has of one series for one step.
 #[derive(Clone, Copy, PartialEq, Debug)]
-#[doc(hidden)]
 pub struct RollupRow {
     /// The end of the step, which includes it.
     pub end_ms: i64,
@@ -105,7 +105,6 @@ impl Store {
     ///
     /// # Errors
     /// As [`Self::scan_rolled`].
-    #[doc(hidden)]
     #[expect(clippy::type_complexity, reason = "a visitor: read once, here")]
     pub fn scan_rows(
         &self,
@@ -346,7 +345,7 @@ impl Store {
         scan: LevelScan<'_>,
         stored: StoredColumn<'_>,
         rows: &mut RollupMerge,
-    ) -> Result<(), String> {
+    ) -> Result<(), DecodeError> {
         let StoredColumn { loaded, entry, block, column } = stored;
         let mut lazy =
             LazyBlock::new(BlockData::File(&loaded.file, entry.offset, entry.length), block);
@@ -356,8 +355,9 @@ impl Store {
         // Rollups of agents and of earlier versions have no times. Their rows are then taken to fill their steps.
         let times = scan.location.is_remote().then(|| {
             let group = column / GROUP_COLUMNS;
-            let read =
-                || loaded.step_times(entry, group, scan.level.step_ms).ok_or_else(String::new);
+            let read = || {
+                loaded.step_times(entry, group, scan.level.step_ms).ok_or(DecodeError::Truncated)
+            };
             self.shared
                 .step_times_cache
                 .find_or_read(GroupKey { block, group }, scan.admission, read)

@@ -6,6 +6,7 @@ use super::relocation::relocate;
 use super::scan_buffers::ScanBuffers;
 use super::segment_view::SegmentSlice;
 use super::selected_part::SelectedPart;
+use crate::DecodeError;
 use crate::block::{Block, BlockData, DecodedGroup, GROUP_COLUMNS, GatheredSeries, Sample};
 use crate::compact::bucket::{LAST, ROLLUP_FIELDS};
 use crate::names::SectionSchema;
@@ -312,7 +313,7 @@ impl Store {
                 let read = Block::open(BlockData::Memory(bytes)).and_then(|block| {
                     // Checksums show that a block is intact, but not that Redis had it under the right key.
                     if (block.meta.source, block.meta.schema) != (source.id, schema) {
-                        return Err("it belongs to another host or section".to_owned());
+                        return Err(DecodeError::WrongBlock);
                     }
 
                     // The block cache is keyed by local places. Blocks from Redis have a cache of their
@@ -350,7 +351,7 @@ impl<'a> LazyBlock<'a> {
         group: usize,
         cache: &BlockCache,
         admission: CacheAdmission,
-    ) -> Result<Arc<DecodedGroup>, String> {
+    ) -> Result<Arc<DecodedGroup>, DecodeError> {
         cache.find_or_read(GroupKey { block: self.location, group }, admission, || {
             let block = match self.open.take() {
                 Some(block) => block,
@@ -433,7 +434,11 @@ pub(crate) fn gather_memory(
         let mut block = LazyBlock::new(body.data(), BlockLocation::Young(number));
         let mut load_group = |group| block.group(group, cache, buffers.admission);
         push_block(0, Some(&schema), wanted, bounds, &mut buffers.gathered, &mut load_group)
-            .map_err(|why| StoreError::Corrupt { path: "young".into(), offset: 0, why })?;
+            .map_err(|why| StoreError::Corrupt {
+                path: "young".into(),
+                offset: 0,
+                why: why.to_string(),
+            })?;
     }
     buffers.gathered.iter_mut().take(locations.len()).for_each(GatheredSeries::put_earlier_first);
     Ok(())
@@ -482,8 +487,8 @@ fn push_block(
     wanted: &[WantedColumn],
     bounds: TimeRange,
     out: &mut [GatheredSeries],
-    load_group: &mut dyn FnMut(usize) -> Result<Arc<DecodedGroup>, String>,
-) -> Result<(), String> {
+    load_group: &mut dyn FnMut(usize) -> Result<Arc<DecodedGroup>, DecodeError>,
+) -> Result<(), DecodeError> {
     let Some(schema) = schema else { return Ok(()) };
     let is_rollup = step_ms != 0;
     let mut group: Option<(usize, Arc<DecodedGroup>)> = None;

@@ -58,7 +58,6 @@ impl ScanBuffers {
     }
 
     /// Says whether the caller ignores the sums and counts of rollups, and so needs no warning about them.
-    #[doc(hidden)]
     pub fn set_ignores_sums(&mut self, ignores_sums: bool) {
         self.ignores_sums = ignores_sums;
     }

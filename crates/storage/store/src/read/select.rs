@@ -50,7 +50,7 @@ impl Store {
     ) -> Result<Vec<SelectedPart>, StoreError> {
         let compiled = matchers.iter().map(CompiledMatcher::new).collect::<Result<Vec<_>, _>>()?;
         self.warn_of_gaps(range);
-        self.retention_cut(range).into_iter().for_each(|cut| self.note(cut.text));
+        self.retention_cut(range).into_iter().for_each(|cut| self.note(cut.note));
 
         let selected_at = Revision::next();
         let places = self.places_for(&compiled, range);
@@ -98,7 +98,6 @@ impl Store {
     ///
     /// # Errors
     /// As [`Self::select`].
-    #[doc(hidden)]
     pub fn select_existing(
         &self,
         matchers: &[LabelMatcher],
@@ -130,8 +129,8 @@ impl Store {
         self.warn_if_catalog_unread(range.start_ms);
         self.warn_of_missing_segments(range);
         for gap in lock(&self.shared.gaps).iter() {
-            if range.overlaps(gap.span.start_ms, gap.span.end_ms) {
-                self.note(gap.text.clone());
+            if range.overlaps(gap.start_ms, gap.end_ms) {
+                self.note(crate::Note::RestoreGap(*gap));
             }
         }
         for lost in self

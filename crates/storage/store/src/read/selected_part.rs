@@ -75,7 +75,6 @@ impl SelectedPart {
     }
 
     /// Like [`Self::own_labels`], without copies. They override [`Self::source_pairs`].
-    #[doc(hidden)]
     pub fn own_pairs(&self, series: usize) -> impl Iterator<Item = (&str, &str)> {
         let name = self.locations[series].name();
         let labels = name.labels().map(|(name, value)| (name.as_str(), value.as_str()));
@@ -83,13 +82,11 @@ impl SelectedPart {
     }
 
     /// The labels of the source.
-    #[doc(hidden)]
     pub fn source_pairs(&self) -> impl Iterator<Item = (&str, &str)> {
         self.source_labels.0.iter().map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
     /// Returns for each series about when it has samples.
-    #[doc(hidden)]
     pub fn spans(&self) -> impl Iterator<Item = TimeRange> {
         self.locations.iter().map(|location| self.shared_span.unwrap_or(location.span))
     }

@@ -13,7 +13,6 @@ use foldhash::HashMap;
 impl Store {
     /// Returns the estimated bytes of each metric in the segments, with its rollups, largest first. A metric with less
     /// than about a thousandth of the store may be missing.
-    #[doc(hidden)]
     #[must_use]
     pub fn metric_bytes(&self) -> Vec<NamedBytes> {
         metric_bytes(&self.shared)

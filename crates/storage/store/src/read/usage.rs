@@ -11,7 +11,6 @@ use std::collections::BinaryHeap;
 
 /// What uses a store's series. Each list has the largest entries, in descending order.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct SeriesUsage {
     /// All series.
     pub series: u64,
@@ -39,7 +38,6 @@ impl Store {
     ///
     /// # Errors
     /// A pattern is invalid.
-    #[doc(hidden)]
     pub fn series_usage(
         &self,
         matchers: &[LabelMatcher],

@@ -34,7 +34,6 @@ pub struct RedisPipeline(CommandBatch);
 /// Redis did not do what it was asked. Some commands may have been applied.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{why}")]
-#[non_exhaustive]
 pub struct RedisCallError {
     /// The class of the failure.
     pub failure: RedisFailure,

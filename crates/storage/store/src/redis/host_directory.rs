@@ -1,12 +1,11 @@
 //! What the mirror needs to know of hosts, which a store's owner keeps.
 
 use std::fmt::Debug;
-use std::panic::RefUnwindSafe;
 use strobe_wire::ids::HostId;
 use strobe_wire::message::HostInfo;
 
 /// Describes hosts for Redis, and takes back those that Redis remembers. A broker's registry is one.
-pub trait HostDirectory: Debug + Send + Sync + RefUnwindSafe {
+pub trait HostDirectory: Debug + Send + Sync {
     /// Returns what is known of one host.
     fn host(&self, host: HostId) -> Option<HostInfo>;
 

@@ -63,7 +63,6 @@ mod batch;
 mod blocks;
 mod catalog;
 mod cipher;
-#[doc(hidden)]
 pub mod client;
 mod clock;
 mod config;
@@ -125,7 +124,6 @@ pub use queries::{AnnouncedStore, ArchiveVisibility};
 pub use reclaim::reclaim;
 pub use recovered::RecoveredRecords;
 pub use required::check_commands;
-#[doc(hidden)]
 pub use target::check_files;
 
 pub(crate) use history::RedisHistory;

@@ -28,9 +28,7 @@ pub enum ArchiveVisibility {
 }
 
 /// How far a store has announced itself in Redis.
-#[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct AnnouncedStore {
     /// Its id there.
     pub store: u64,
@@ -42,7 +40,6 @@ pub struct AnnouncedStore {
 
 impl Store {
     /// Returns how far this store has announced itself, if it uses a Redis.
-    #[doc(hidden)]
     #[must_use]
     pub fn announced_in_redis(&self) -> Option<AnnouncedStore> {
         let redis_history = self.shared.redis_history.get()?;
@@ -58,7 +55,6 @@ impl Store {
 
     /// Tells the other brokers whether this one is being drained. As long as it runs, they then do not
     /// recover its log from Redis.
-    #[doc(hidden)]
     pub fn set_leaving(&self, is_leaving: bool) {
         if let Some(redis_history) = self.shared.redis_history.get() {
             redis_history.is_leaving.store(is_leaving, Ordering::Relaxed);
@@ -66,7 +62,6 @@ impl Store {
     }
 
     /// Names the cluster's members, so that the mirror looks after the blocks of a removed one at once.
-    #[doc(hidden)]
     pub fn note_members(&self, ids: Vec<u64>) {
         if let Some(redis_history) = self.shared.redis_history.get() {
             *redis_history.members.lock().unwrap_or_else(PoisonError::into_inner) = ids;
@@ -74,7 +69,6 @@ impl Store {
     }
 
     /// Makes queries warn until the mirror has read what a member, which nobody asks any more, wrote last.
-    #[doc(hidden)]
     pub fn note_member_left(&self, now_ms: i64) {
         if let Some(redis_history) = self.shared.redis_history.get() {
             redis_history.member_left_ms.store(now_ms, Ordering::Relaxed);
@@ -83,7 +77,6 @@ impl Store {
 
     /// Sets the wall time, by which the next queries judge which hosts are late and what has expired in Redis. The mirror
     /// sets the latter too, but only once a second, and only while it reaches Redis' primary.
-    #[doc(hidden)]
     pub fn note_wall_time(&self, now_ms: i64) {
         strobe_wire::sync::lock(&self.shared.late_hosts.clock).now_ms = now_ms;
         if let Some(redis_history) = self.shared.redis_history.get() {
@@ -140,7 +133,6 @@ impl Store {
 
     /// Returns whether a query from `start_ms` on needs neither rollups nor Redis, given the stores whose
     /// brokers have `answered` it themselves.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_all_from(&self, start_ms: i64, answered: BTreeSet<u64>) -> bool {
         let visible = self.visible_stores(&self.other_readers(Arc::new(answered)));

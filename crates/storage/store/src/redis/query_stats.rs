@@ -2,9 +2,10 @@
 
 use super::listing::SourceListing;
 use super::visibility::{OtherReaders, RedisView, VisibleStores};
+use crate::Note;
 use crate::TimeRange;
-use crate::notices::{CUT_NOTICE, GAP_NOTICE, LATE_NOTICE};
 use crate::read::snapshot::StoreSnapshot;
+use std::collections::BTreeMap;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
@@ -31,10 +32,10 @@ pub(super) struct ListingKey {
 
 #[derive(Debug, Default)]
 struct QueryStatsState {
-    warnings: BTreeSet<String>,
-    /// What is gone for good, which people are told. Rules must not wait for it, as they do after a warning.
-    notices: BTreeSet<String>,
-    omits_late_notice: bool,
+    /// Without duplicates, and in the order of their texts.
+    warnings: BTreeMap<String, Note>,
+    /// The same for [`Note::is_notice`].
+    notices: BTreeMap<String, Note>,
     spent: Duration,
     /// The listings of the sources being scanned. Each is needed again for every batch of series.
     listings: VecDeque<(ListingKey, Arc<SourceListing>)>,
@@ -53,32 +54,22 @@ impl QueryStats {
     }
 
     /// Adds a warning, unless it is a duplicate or there are too many.
-    pub(crate) fn warn(&self, text: String) {
+    pub(crate) fn warn(&self, note: impl Into<Note>) {
+        let note = note.into();
         self.with(|inner| {
-            if inner.omits_late_notice && text == LATE_NOTICE {
-                return;
-            }
-
-            // Another broker's notices come among its warnings.
-            let is_notice =
-                [CUT_NOTICE, GAP_NOTICE, LATE_NOTICE].iter().any(|notice| text.contains(notice));
-            let texts = if is_notice { &mut inner.notices } else { &mut inner.warnings };
-            if texts.len() < WARNINGS_MAX {
-                texts.insert(text);
+            let notes = if note.is_notice() { &mut inner.notices } else { &mut inner.warnings };
+            if notes.len() < WARNINGS_MAX {
+                notes.insert(note.to_string(), note);
             }
         });
     }
 
-    pub(crate) fn omit_late_notice(&self) {
-        self.with(|inner| inner.omits_late_notice = true);
+    pub(crate) fn warnings(&self) -> Vec<Note> {
+        self.with(|inner| inner.warnings.values().cloned().collect())
     }
 
-    pub(crate) fn warnings(&self) -> Vec<String> {
-        self.with(|inner| inner.warnings.iter().cloned().collect())
-    }
-
-    pub(crate) fn notices(&self) -> Vec<String> {
-        self.with(|inner| inner.notices.iter().cloned().collect())
+    pub(crate) fn notices(&self) -> Vec<Note> {
+        self.with(|inner| inner.notices.values().cloned().collect())
     }
 
     /// Adds time waited for Redis.

@@ -21,7 +21,6 @@ use std::sync::Arc;
 ///
 /// # Errors
 /// The URL is invalid, or a command is not allowed.
-#[doc(hidden)]
 pub fn check_commands(config: &RedisConfig, durability: Durability) -> Result<(), RedisError> {
     let target = Arc::new(RedisTarget::of(config)?);
     let mut probes = ALWAYS.to_vec();

@@ -251,7 +251,6 @@ impl UrlParameters {
 ///
 /// # Errors
 /// The URL or a file cannot be used.
-#[doc(hidden)]
 pub fn check_files(config: &RedisConfig) -> Result<(), RedisError> {
     RedisTarget::of(config).map(drop)
 }

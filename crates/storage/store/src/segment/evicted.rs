@@ -38,14 +38,12 @@ pub fn segment_outline(path: &Path) -> Option<SegmentOutline> {
 
 impl Store {
     /// Lists the segments that the next rollup reads, which should stay on the disk.
-    #[doc(hidden)]
     #[must_use]
     pub fn unrolled_segments(&self) -> Vec<PathBuf> {
         MINUTES.unseen_inputs(&self.shared.segments()).map(|it| it.path.clone()).collect()
     }
 
     /// Closes a segment whose file was swapped, since an open handle keeps the old one on the disk.
-    #[doc(hidden)]
     pub fn reopen_segment(&self, path: &Path) {
         self.shared.segments().iter().filter(|it| it.path == path).for_each(|it| it.unload());
     }

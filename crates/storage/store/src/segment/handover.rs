@@ -148,7 +148,6 @@ impl Store {
     }
 
     /// Returns a segment file that a handover would leave behind, because it could not be opened at the start.
-    #[doc(hidden)]
     #[must_use]
     pub fn unopened_segment(&self) -> Option<PathBuf> {
         let unopened = self.shared.unopened_segments.lock().unwrap_or_else(PoisonError::into_inner);
@@ -156,7 +155,6 @@ impl Store {
     }
 
     /// Makes reads of rollups warn from now on. Call it before another broker is asked to adopt the segments.
-    #[doc(hidden)]
     pub fn announce_handover(&self) {
         self.shared.is_handing_over.store(true, Ordering::Release);
     }

@@ -12,7 +12,6 @@ use strobe_journal::JournalPosition;
 
 impl Store {
     /// Returns the position after the last committed record.
-    #[doc(hidden)]
     #[must_use]
     pub fn wal_end(&self) -> JournalPosition {
         self.shared.synced()
@@ -22,7 +21,6 @@ impl Store {
     ///
     /// # Errors
     /// The directory cannot be read.
-    #[doc(hidden)]
     pub fn finished_files(&self) -> Result<Vec<PathBuf>, StoreError> {
         let dir = self.shared.config().dir.join(SEGMENTS_DIR);
         let mut names: BTreeSet<OsString> = self
@@ -43,7 +41,6 @@ impl Store {
     }
 
     /// Returns whether a segment of an earlier run is gone without having expired.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_lost_segments(&self) -> bool {
         !without_segment(&self.shared.config().dir).is_empty()

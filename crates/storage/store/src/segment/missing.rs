@@ -14,7 +14,6 @@ use std::sync::{MutexGuard, PoisonError};
 
 impl Store {
     /// Returns the names of the segments that the start has found missing or unreadable.
-    #[doc(hidden)]
     #[must_use]
     pub fn missing_segments(&self) -> Vec<String> {
         self.shared.missing_segments().0.keys().cloned().collect()
@@ -24,7 +23,6 @@ impl Store {
     ///
     /// # Errors
     /// The list cannot be written.
-    #[doc(hidden)]
     pub fn forget_missing_segments(&self) -> Result<usize, StoreError> {
         let store_dir = self.shared.config().dir.clone();
         let mut missing = self.shared.missing_segments();
@@ -99,7 +97,6 @@ impl StoreState {
 }
 
 /// Returns the names of the segments that the store in a backup lacked when the backup was made.
-#[doc(hidden)]
 #[must_use]
 pub fn segments_lost_before_backup(store_dir: &Path) -> Vec<String> {
     let names = MissingSegments::load(store_dir).0.into_keys();
@@ -136,7 +133,7 @@ mod tests {
             let store = store.for_query();
             let start_ms = T0 + window * 600_000 + 10_000;
             store.warn_of_missing_segments(TimeRange::new(start_ms, start_ms + 60_000));
-            store.warnings().len()
+            store.warning_texts().len()
         })
     }
 

@@ -19,6 +19,7 @@
 
 use super::format::PACKED_BYTES_MAX;
 use super::step_times::{GroupStepTimes, StepTimes};
+use crate::DecodeError;
 use crate::block::GROUP_COLUMNS;
 use crate::block::codec::{ByteCursor, put_times, put_varint, take_times};
 use crate::block::encode::LEVEL_SEALED;
@@ -86,12 +87,13 @@ impl SampleTimes {
         out
     }
 
-    pub(super) fn decode(bytes: &[u8]) -> Result<Self, String> {
+    pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let EncodedTimes { lists, columns } = EncodedTimes::split(bytes)?;
         let lists = lists.iter().map(|list| list.decode().map(Arc::from));
         let lists: Vec<Arc<[i64]>> = lists.collect::<Result<_, _>>()?;
 
-        let list = |number: &usize| lists.get(*number).cloned().ok_or(NO_LIST);
+        let list =
+            |number: &usize| lists.get(*number).cloned().ok_or(DecodeError::Malformed(NO_LIST));
         Ok(Self { columns: columns.iter().map(list).collect::<Result<_, _>>()?, ..Self::default() })
     }
 
@@ -100,20 +102,29 @@ impl SampleTimes {
         bytes: &[u8],
         group: usize,
         step_ms: u32,
-    ) -> Result<GroupStepTimes, String> {
+    ) -> Result<GroupStepTimes, DecodeError> {
         let EncodedTimes { lists, columns } = EncodedTimes::split(bytes)?;
         let mut steps = Vec::new();
-        for equal in columns.chunks(GROUP_COLUMNS).nth(group).ok_or(NO_LIST)?.chunk_by(usize::eq) {
-            let times = lists.get(equal[0]).ok_or(NO_LIST)?.decode()?;
+        for equal in columns
+            .chunks(GROUP_COLUMNS)
+            .nth(group)
+            .ok_or(DecodeError::Malformed(NO_LIST))?
+            .chunk_by(usize::eq)
+        {
+            let times = lists.get(equal[0]).ok_or(DecodeError::Malformed(NO_LIST))?.decode()?;
             steps.extend(std::iter::repeat_n(StepTimes::new(&times, step_ms), equal.len()));
         }
         Ok(GroupStepTimes(steps))
     }
 
     /// Decodes the times of one column alone.
-    pub(super) fn decode_column(bytes: &[u8], column: usize) -> Result<Vec<i64>, String> {
+    pub(super) fn decode_column(bytes: &[u8], column: usize) -> Result<Vec<i64>, DecodeError> {
         let EncodedTimes { lists, columns } = EncodedTimes::split(bytes)?;
-        columns.get(column).and_then(|number| lists.get(*number)).ok_or(NO_LIST)?.decode()
+        columns
+            .get(column)
+            .and_then(|number| lists.get(*number))
+            .ok_or(DecodeError::Malformed(NO_LIST))?
+            .decode()
     }
 }
 
@@ -130,9 +141,9 @@ struct EncodedList<'a> {
 }
 
 impl<'a> EncodedTimes<'a> {
-    fn split(bytes: &'a [u8]) -> Result<Self, String> {
+    fn split(bytes: &'a [u8]) -> Result<Self, DecodeError> {
         let mut cursor = ByteCursor(bytes);
-        let size = |number: u64| usize::try_from(number).map_err(|why| why.to_string());
+        let size = |number: u64| usize::try_from(number).map_err(DecodeError::from);
 
         // Each item takes at least a byte, so a false count ends with the input.
         let mut lists = Vec::new();
@@ -150,7 +161,7 @@ impl<'a> EncodedTimes<'a> {
 }
 
 impl EncodedList<'_> {
-    fn decode(&self) -> Result<Vec<i64>, String> {
+    fn decode(&self) -> Result<Vec<i64>, DecodeError> {
         take_times(&mut ByteCursor(self.bytes), self.count)
     }
 }

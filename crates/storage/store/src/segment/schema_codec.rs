@@ -7,6 +7,7 @@
 //! text:   bytes shared with the text in the same place of the column before varint, bytes varint, bytes
 //! ```
 
+use crate::DecodeError;
 use crate::block::codec::{ByteCursor, put_varint};
 use strobe_wire::limits::SECTION_COLUMNS_MAX;
 use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
@@ -37,12 +38,12 @@ pub(crate) fn put_schema(schema: &Schema) -> Vec<u8> {
     out
 }
 
-pub(crate) fn take_schema(bytes: &[u8]) -> Result<Schema, String> {
+pub(crate) fn take_schema(bytes: &[u8]) -> Result<Schema, DecodeError> {
     let mut cursor = ByteCursor(bytes);
     let section = take_text(&mut cursor, "")?;
     let count = cursor.varint()?;
     if (SECTION_COLUMNS_MAX as u64) < count {
-        return Err("a section has too many columns".to_owned());
+        return Err(DecodeError::Malformed("a section has too many columns"));
     }
 
     let mut columns: Vec<Column> = Vec::new();
@@ -53,12 +54,12 @@ pub(crate) fn take_schema(bytes: &[u8]) -> Result<Schema, String> {
             0..=9 => ColumnKind::Counter { scale: kind },
             GAUGE..=25 => ColumnKind::Gauge { scale: kind - GAUGE },
             FLOAT => ColumnKind::Float,
-            _ => return Err("unknown column kind".to_owned()),
+            _ => return Err(DecodeError::Malformed("unknown column kind")),
         };
 
         let name = take_text(&mut cursor, &before.name)?;
         let mut pairs = Vec::new();
-        for index in 0..usize::try_from(cursor.varint()?).map_err(|e| e.to_string())? {
+        for index in 0..usize::try_from(cursor.varint()?)? {
             let (name_before, value_before) = label_at(before, index);
             let name = take_text(&mut cursor, name_before)?;
             pairs.push((name, take_text(&mut cursor, value_before)?));
@@ -81,15 +82,17 @@ fn put_text(out: &mut Vec<u8>, before: &str, text: &str) {
     out.extend(text.bytes().skip(same));
 }
 
-fn take_text(cursor: &mut ByteCursor<'_>, before: &str) -> Result<String, String> {
-    let mut number = || usize::try_from(cursor.varint()?).map_err(|e| e.to_string());
+fn take_text(cursor: &mut ByteCursor<'_>, before: &str) -> Result<String, DecodeError> {
+    let mut number = || usize::try_from(cursor.varint()?).map_err(DecodeError::from);
     let (same, rest) = (number()?, number()?);
-    let shared =
-        before.as_bytes().get(..same).ok_or("a shared prefix is longer than the previous text")?;
+    let shared = before
+        .as_bytes()
+        .get(..same)
+        .ok_or(DecodeError::Malformed("a shared prefix is longer than the previous text"))?;
 
     // The shared prefix may end inside a character, so only the joined bytes are checked as UTF-8.
     let text = [shared, cursor.slice(rest)?].concat();
-    String::from_utf8(text).map_err(|e| e.to_string())
+    String::from_utf8(text).map_err(DecodeError::from)
 }
 
 /// Stands in for the predecessor of the first column.

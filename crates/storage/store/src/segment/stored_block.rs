@@ -78,7 +78,8 @@ impl StoredBlock {
         Block::open(BlockData::Memory(bytes)).map_err(|why| self.corrupt(why))
     }
 
-    pub(crate) fn corrupt(&self, why: String) -> StoreError {
+    pub(crate) fn corrupt(&self, why: impl std::fmt::Display) -> StoreError {
+        let why = why.to_string();
         StoreError::Corrupt { path: self.segment.path.clone(), offset: self.entry.offset, why }
     }
 

@@ -57,7 +57,7 @@ impl SegmentWriter {
         let block = Block::open(BlockData::Memory(bytes)).map_err(|why| StoreError::Corrupt {
             path: self.path.clone(),
             offset: 0,
-            why,
+            why: why.to_string(),
         })?;
 
         // The footer has the labels too. The chunk is for the scan that replaces a damaged footer.

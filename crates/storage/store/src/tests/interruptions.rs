@@ -281,7 +281,7 @@ fn an_answer_says_that_it_lacks_what_an_agent_still_has() {
         let query = store.for_query();
         let range = TimeRange::new(T0 + from_s * 1000, T0 + to_s * 1000);
         query.select(&[matcher("__name__", MatchOp::Equal, metric)], range, &LIMITS).unwrap();
-        assert_eq!(query.warnings(), [""; 0], "the answer is not partial");
+        assert_eq!(query.warning_texts(), [""; 0], "the answer is not partial");
         !query.notices().is_empty()
     };
 
@@ -311,12 +311,6 @@ fn an_answer_says_that_it_lacks_what_an_agent_still_has() {
     write(&mut writer, HOST, 3..20);
     assert!(is_noticed("node_0", 0, 30));
     assert!(!is_noticed("node_0", 0, 10), "a range that the spool has filled");
-
-    let older_peer = store.for_peer(false);
-    older_peer.omit_late_notice();
-    let all = TimeRange::new(T0, T0 + 40_000);
-    older_peer.select(&[matcher("__name__", MatchOp::Equal, "node_0")], all, &LIMITS).unwrap();
-    assert!(older_peer.notices().is_empty());
 
     store.set_replay(HOST, None);
     assert!(!is_noticed("node_0", 0, 40));

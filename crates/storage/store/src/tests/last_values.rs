@@ -22,7 +22,7 @@ fn the_latest_sample_wins_among_brokers() {
                 depth: PageDepth::Rolled(HOUR_MS),
                 limits: LIMITS,
                 next: None,
-                version: newest_page(),
+                version: PAGE_VERSION,
                 shares: false,
             };
             let received = PeerParts::new(RANGE, true);

@@ -321,7 +321,7 @@ fn a_segment_that_goes_during_a_query_is_no_error_and_a_broken_block_is_named() 
     let sealed = fs::read(&path).unwrap();
     let query = store.for_query();
     dump(&query);
-    assert_eq!(query.warnings(), Vec::<String>::new());
+    assert_eq!(query.warning_texts(), Vec::<String>::new());
     let segments = store.shared.segments();
     let segment = segments.iter().find(|segment| segment.path == path).unwrap();
     let block = segment.loaded().unwrap().entries()[0];
@@ -333,7 +333,7 @@ fn a_segment_that_goes_during_a_query_is_no_error_and_a_broken_block_is_named() 
     let query = store.for_query();
     dump(&query);
     let named = format!("{} at byte {}: ", path.display(), block.offset);
-    assert!(query.warnings()[0].starts_with(&named), "{:?}", query.warnings());
+    assert!(query.warning_texts()[0].starts_with(&named), "{:?}", query.warning_texts());
     assert!(0 < store.counts().blocks_corrupt);
     // Open by now: unlinked, it is read all the same.
     fs::write(&path, &sealed).unwrap();
@@ -344,7 +344,7 @@ fn a_segment_that_goes_during_a_query_is_no_error_and_a_broken_block_is_named() 
     let query = store.for_query();
     let left = dump(&query)[0].1.len();
     assert!(0 < left && left < 1300, "{left}");
-    assert!(query.warnings()[0].contains("was deleted"), "{:?}", query.warnings());
+    assert!(query.warning_texts()[0].contains("was deleted"), "{:?}", query.warning_texts());
 }
 
 fn found_of(store: &Store, instance: &str) -> usize {

@@ -190,7 +190,7 @@ fn a_damaged_segment_is_left_out_of_a_merge_and_still_reported() {
     assert_eq!(named(&place, "raw-"), std::slice::from_ref(damaged));
     let query = clocked.store.for_query();
     dump(&query);
-    assert_eq!(query.warnings().len(), 1);
+    assert_eq!(query.warning_texts().len(), 1);
 }
 
 #[test]
@@ -276,7 +276,7 @@ fn late_samples_wait_while_their_hour_cannot_be_read_from_the_archive() {
 
     let query = clocked.store.for_query();
     dump(&query);
-    assert!(query.warnings().concat().contains(UNREADABLE));
+    assert!(query.warning_texts().concat().contains(UNREADABLE));
     assert_eq!(clocked.store.counts().blocks_corrupt, 0);
     drop(query);
     clocked.write(&["m", "other"], &[MIDNIGHT + 5]);

@@ -85,7 +85,7 @@ fn a_backfill_is_thinned_from_its_old_end_and_from_fine_to_coarse() {
 
             let cut = clocked.store.retention_cut(ALL).unwrap();
             assert!(cut.is_ongoing && cut.largest == "m", "{cut:?}");
-            assert_eq!(cut.text.contains("1-minute"), days[1] < 30, "{cut:?}");
+            assert_eq!(cut.note.to_string().contains("1-minute"), days[1] < 30, "{cut:?}");
 
             let now_ms = clocked.now_ms;
             drop(clocked);
@@ -127,7 +127,10 @@ fn minutes_that_are_larger_than_their_samples_go_first_on_a_standalone_broker() 
     let place = Place::new("cap-wasteful");
     let mut clocked = ClockedStore::open(&place, NOW_MS);
     clocked.store.set_standalone(true);
-    clocked.store.retune_with_spare(true, |config| config.bytes_max = raw + minutes / 2 + hours);
+    clocked.store.retune(|config| {
+        config.bytes_max = raw + minutes / 2 + hours;
+        config.is_raw_retention_minimum = true;
+    });
     write(&mut clocked, NOW_MS - 30 * DAY_MS, NOW_MS, INTERVAL_MS);
     rest(&mut clocked);
 
@@ -146,7 +149,7 @@ fn only_queries_of_the_removed_time_get_a_notice_and_it_is_no_warning() {
     let notices = |store: &Store, days_ago: i64| {
         let (query, start_ms) = (store.for_query(), NOW_MS - days_ago * DAY_MS);
         query.select(&[], TimeRange::new(start_ms, start_ms + HOUR_MS), &LIMITS).unwrap();
-        assert_eq!(query.warnings(), [""; 0]);
+        assert_eq!(query.warning_texts(), [""; 0]);
         query.notices().len()
     };
     assert_eq!([40, 25, 1].map(|days_ago| notices(&clocked.store, days_ago)), [0, 1, 0]);

@@ -75,7 +75,7 @@ fn expiry_between_plan_and_scan_changes_nothing() {
         open.pass(during_ms * DAY_MS);
 
         assert_eq!(query.run(), SampleTotal::ones(200), "{before_ms:?}");
-        assert_eq!(store.warnings(), [""; 0]);
+        assert_eq!(store.warning_texts(), [""; 0]);
     }
 }
 
@@ -146,9 +146,9 @@ fn a_query_of_old_samples_warns_if_history_is_adopted_meanwhile() {
     leaving.hand_over_to(&mut staying);
 
     PlannedQuery::new(&old, T0 - 40 * DAY_MS).run();
-    assert_eq!(old.warnings().len(), 1);
+    assert_eq!(old.warning_texts().len(), 1);
     assert_eq!(PlannedQuery::new(&recent, T0).run(), SampleTotal::ones(1));
-    assert_eq!(recent.warnings(), [""; 0]);
+    assert_eq!(recent.warning_texts(), [""; 0]);
 }
 
 #[test]
@@ -166,7 +166,7 @@ fn a_leaving_broker_still_answers_with_raw_samples_and_warns_of_rollups() {
     assert_eq!(open.total(T0), SampleTotal::ones(1));
     let query = open.store.for_query();
     assert_eq!(PlannedQuery::new(&query, T0 - 40 * DAY_MS).run(), SampleTotal::ones(0));
-    assert_eq!(query.warnings().len(), 1);
+    assert_eq!(query.warning_texts().len(), 1);
 
     open.store.show_segments(hidden);
     assert_eq!(open.total(T0 - 40 * DAY_MS), SampleTotal::ones(2));
@@ -187,14 +187,14 @@ fn a_fold_between_two_pages_leaves_out_no_series() {
         depth: PageDepth::Samples(None),
         limits: LIMITS,
         next: None,
-        version: newest_page(),
+        version: PAGE_VERSION,
         shares: false,
     };
     let received = PeerParts::new(range, false);
     loop {
         let page = open.store.page_within(&request, 1, &|| false).unwrap();
         let PageSummary { next, notes, .. } = received.take(&page).unwrap();
-        assert_eq!(notes, [""; 0]);
+        assert_eq!(notes, []);
         request.next = next;
         if request.next.is_none() {
             break;

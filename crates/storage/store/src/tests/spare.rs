@@ -14,8 +14,9 @@ const FAST_MS: usize = 1_000;
 fn open(place: &Place, now_ms: i64) -> ClockedStore {
     let clocked = ClockedStore::open(place, now_ms);
     clocked.store.set_standalone(true);
-    clocked.store.retune_with_spare(true, |config| {
+    clocked.store.retune(|config| {
         (config.raw_retention_ms, config.minute_retention_ms) = (2 * DAY_MS, 10 * DAY_MS);
+        config.is_raw_retention_minimum = true;
     });
     clocked
 }
@@ -89,9 +90,11 @@ fn raw_samples_stay_as_long_as_minutes_unless_their_retention_is_set() {
     run(&mut clocked, 13, FAST_MS);
     assert_eq!(horizon_days(&clocked.store), [3, 3]);
 
-    let preview = clocked.store.would_remove_with_spare(clocked.now_ms, false, |_| {});
+    let preview = clocked
+        .store
+        .would_remove(clocked.now_ms, |config| config.is_raw_retention_minimum = false);
     let bytes_before = clocked.store.counts().segment_bytes;
-    clocked.store.retune_with_spare(false, |_| {});
+    clocked.store.retune(|config| config.is_raw_retention_minimum = false);
     idle(&mut clocked);
     assert_eq!(horizon_days(&clocked.store), [11, 3]);
     assert_eq!(bytes_before - clocked.store.counts().segment_bytes, preview.bytes);
@@ -150,7 +153,7 @@ fn minutes_that_save_no_space_are_dropped_and_made_again_before_raw_samples_go()
     );
 
     // The hours must not count the new minutes again: at once, after their next job, or after a restart.
-    clocked.store.retune_with_spare(false, |_| {});
+    clocked.store.retune(|config| config.is_raw_retention_minimum = false);
     idle(&mut clocked);
     assert_eq!(horizon_days(&clocked.store), [4, 0]);
     assert_same_rollups(&clocked.store, &reference(&other, |it| run(it, 6, SLOW_MS)));
@@ -195,7 +198,7 @@ fn a_tight_disk_loses_no_more_minutes_than_it_must() {
         }
         _ => CallOutcome::Pass,
     });
-    clocked.store.retune_with_spare(false, |_| {});
+    clocked.store.retune(|config| config.is_raw_retention_minimum = false);
     idle(&mut clocked);
     disk::watch(|_| CallOutcome::Pass);
     assert_eq!(horizon_days(&clocked.store), [5, 1]);

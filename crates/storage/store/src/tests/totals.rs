@@ -72,7 +72,7 @@ impl ClockedStore {
     pub(super) fn total(&self, start_ms: i64) -> SampleTotal {
         let query = self.store.for_query();
         let total = PlannedQuery::new(&query, start_ms).run();
-        assert_eq!(query.warnings(), [""; 0]);
+        assert_eq!(query.warning_texts(), [""; 0]);
         total
     }
 }

@@ -17,7 +17,6 @@ pub struct BacklogFile {
     pub path: PathBuf,
 }
 
-#[doc(hidden)]
 impl Store {
     /// Has released WAL files kept in `dir` whenever that exists. Only the first call counts.
     pub fn keep_backlog_in(&self, dir: PathBuf) {

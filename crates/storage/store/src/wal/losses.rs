@@ -41,7 +41,7 @@ pub(crate) fn missing_files(dir: &Path, covered_through: u64) -> Vec<u64> {
 
 /// Returns the file in which committed records are damaged. A crash tears only what was never acknowledged.
 pub(crate) fn damaged_file(place: &JournalDamage) -> Option<u64> {
-    number_in_name(&place.path, 0).filter(|_| !place.why.starts_with("torn"))
+    number_in_name(&place.path, 0).filter(|_| !place.why.is_torn())
 }
 
 /// Adds that these files have lost samples of `span`. Returns the spans of all losses.
@@ -124,7 +124,7 @@ mod tests {
         let warns = || {
             let store = place.open().0.for_query();
             dump(&store);
-            store.warnings().concat().contains("write-ahead log")
+            store.warning_texts().concat().contains("write-ahead log")
         };
         [warns(), warns(), is_found]
     }

@@ -238,7 +238,7 @@ impl WalReplay {
         }
         for place in damage {
             let text = format!("{} at byte {}: {}", place.path.display(), place.offset, place.why);
-            self.report_damage(text);
+            if place.why.is_torn() { self.report_place(text) } else { self.report_damage(text) }
         }
 
         for (file, count) in std::mem::take(&mut self.lost_frames).into_iter().filter(|it| it.1 > 0)
@@ -418,6 +418,11 @@ impl WalReplay {
 
     /// Reports a damaged place, up to [`DAMAGE_MAX`] of them.
     fn report_damage(&mut self, place: String) {
+        self.recovery.serious_damage.get_or_insert_with(|| place.clone());
+        self.report_place(place);
+    }
+
+    fn report_place(&mut self, place: String) {
         if self.recovery.damage.len() < DAMAGE_MAX {
             self.recovery.damage.push(place);
         }

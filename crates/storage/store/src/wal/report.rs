@@ -11,6 +11,8 @@ pub struct RecoveryReport {
     pub records: u64,
     /// One message for each damaged place. Everything else was kept.
     pub damage: Vec<String>,
+    /// The first of them that is not a torn record, which any crash can leave.
+    pub serious_damage: Option<String>,
 }
 
 /// Frames of one boot of one host that are durable.

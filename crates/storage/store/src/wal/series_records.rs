@@ -18,6 +18,7 @@
 
 use super::frame_records::AppendRecord;
 use super::record::{DEFINITIONS, NUMBERED_SAMPLES};
+use crate::DecodeError;
 use crate::StoreError;
 use crate::block::codec::{ByteCursor, put_varint};
 use crate::block::{unzigzag, zigzag};
@@ -207,7 +208,7 @@ impl DefinedSeries {
         &mut self,
         record: &[u8],
         names: &mut NameInterner,
-    ) -> Result<usize, String> {
+    ) -> Result<usize, DecodeError> {
         let body = decompress(record)?;
         let mut cursor = self.open(&body)?;
         let mut number = cursor.varint()?;
@@ -230,7 +231,7 @@ impl DefinedSeries {
         &mut self,
         record: &[u8],
         visit: &mut dyn FnMut(&SeriesHandle, (i64, u64)),
-    ) -> Result<(), String> {
+    ) -> Result<(), DecodeError> {
         let body = decompress(record)?;
         let mut values = self.open(&body)?;
         let mut numbers = ByteCursor(take_bytes(&mut values)?);
@@ -251,10 +252,10 @@ impl DefinedSeries {
                 None => lost += 1,
             }
         }
-        if lost > 0 { Err(format!("the names of {lost} samples are missing")) } else { Ok(()) }
+        if lost > 0 { Err(DecodeError::NamesMissing(lost)) } else { Ok(()) }
     }
 
-    fn open<'b>(&mut self, body: &'b [u8]) -> Result<ByteCursor<'b>, String> {
+    fn open<'b>(&mut self, body: &'b [u8]) -> Result<ByteCursor<'b>, DecodeError> {
         let mut cursor = ByteCursor(body);
         let numbering = cursor.u64()?;
         if numbering != self.numbering {
@@ -287,21 +288,26 @@ fn take_definition(
     cursor: &mut ByteCursor<'_>,
     before: Option<&SeriesHandle>,
     names: &mut NameInterner,
-) -> Result<SeriesHandle, String> {
+) -> Result<SeriesHandle, DecodeError> {
     // A source's labels are in a record of their own.
     let source = match cursor.array()? {
-        [0] => Arc::clone(&before.ok_or(MALFORMED)?.0.source),
+        [0] => Arc::clone(&before.ok_or(DecodeError::Malformed(MALFORMED))?.0.source),
         _ => Arc::new(RemoteSource { id: cursor.u128()?, labels: Labels::default() }),
     };
 
     let mut labels = Vec::new();
     for _ in 0..cursor.varint()? {
         labels.push(match cursor.array()? {
-            [0] => Arc::clone(label_at(before, labels.len()).ok_or(MALFORMED)?),
+            [0] => {
+                Arc::clone(label_at(before, labels.len()).ok_or(DecodeError::Malformed(MALFORMED))?)
+            }
             _ => names.label(take_text(cursor)?, take_text(cursor)?),
         });
     }
-    labels.first().filter(|first| first.pair.0 == METRIC_NAME).ok_or(MALFORMED)?;
+    labels
+        .first()
+        .filter(|first| first.pair.0 == METRIC_NAME)
+        .ok_or(DecodeError::Malformed(MALFORMED))?;
     Ok(SeriesHandle::new(source, SeriesKey(labels.into())))
 }
 
@@ -314,13 +320,14 @@ fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     out.extend_from_slice(bytes);
 }
 
-fn take_bytes<'b>(cursor: &mut ByteCursor<'b>) -> Result<&'b [u8], String> {
-    let length = usize::try_from(cursor.varint()?).map_err(|_| MALFORMED)?;
+fn take_bytes<'b>(cursor: &mut ByteCursor<'b>) -> Result<&'b [u8], DecodeError> {
+    let length =
+        usize::try_from(cursor.varint()?).map_err(|_| DecodeError::Malformed(MALFORMED))?;
     cursor.slice(length)
 }
 
-fn take_text<'b>(cursor: &mut ByteCursor<'b>) -> Result<&'b str, String> {
-    Ok(std::str::from_utf8(take_bytes(cursor)?).map_err(|_| MALFORMED)?)
+fn take_text<'b>(cursor: &mut ByteCursor<'b>) -> Result<&'b str, DecodeError> {
+    Ok(std::str::from_utf8(take_bytes(cursor)?).map_err(|_| DecodeError::Malformed(MALFORMED))?)
 }
 
 pub(crate) fn compress(body: &[u8]) -> Vec<u8> {
@@ -330,12 +337,13 @@ pub(crate) fn compress(body: &[u8]) -> Vec<u8> {
     COMPRESSOR.with_borrow_mut(|it| it.compress(body)).expect("the buffer has zstd's own bound")
 }
 
-fn decompress(record: &[u8]) -> Result<Vec<u8>, String> {
+fn decompress(record: &[u8]) -> Result<Vec<u8>, DecodeError> {
     let size = zstd::zstd_safe::get_frame_content_size(record).ok().flatten();
     let size = size
         .and_then(|it| usize::try_from(it).ok())
         .filter(|it| *it <= strobe_journal::RECORD_BYTES_MAX);
-    zstd::bulk::decompress(record, size.ok_or(MALFORMED)?).map_err(|why| why.to_string())
+    zstd::bulk::decompress(record, size.ok_or(DecodeError::Malformed(MALFORMED))?)
+        .map_err(DecodeError::from)
 }
 
 /// The width of the range that each numbering has.

@@ -26,7 +26,6 @@ struct SectionOutline {
 impl Store {
     /// Visits the labels of each remote-write series that is unsealed, or whose section has a sample in the last
     /// `window_ms` before the newest one. A series may come more than once. Large sources come last.
-    #[doc(hidden)]
     pub fn visit_active_series(
         &self,
         window_ms: i64,

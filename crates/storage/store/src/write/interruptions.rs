@@ -14,7 +14,6 @@ use strobe_wire::sync::lock;
 
 impl Store {
     /// Takes the last interruption of each host since the previous call. Those in the WAL recur after a restart.
-    #[doc(hidden)]
     #[must_use]
     pub fn take_interruptions(&self) -> Vec<HostInterruption> {
         std::mem::take(&mut *lock(&self.shared.interruptions)).into_values().collect()

@@ -22,7 +22,6 @@ enum PartRecord {
 
 impl StoreWriter {
     /// Gives it threads that help with large commits.
-    #[doc(hidden)]
     pub fn set_helpers(&mut self, helpers: HelperThreads) {
         self.helpers = helpers;
     }

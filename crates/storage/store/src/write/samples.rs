@@ -38,21 +38,18 @@ pub struct HostSample {
 
 impl Store {
     /// Returns whether samples have come faster than they are sealed, so that a backfill should wait.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_sealing_behind(&self) -> bool {
         self.shared.head_excess_bytes() > HEAD_EXCESS_BYTES_MAX
     }
 
     /// Encodes a batch for the WAL, which otherwise the only writer has to do. Call it when the batch is complete.
-    #[doc(hidden)]
     pub fn encode_batch(&self, batch: &mut SampleBatch) {
         let numbering = *lock(&self.shared.series_numbering);
         batch.encoded = numbering.and_then(|numbering| numbering.encode(batch));
     }
 
     /// Returns a handle for the series with these labels, which must be sorted, valid and include `__name__`.
-    #[doc(hidden)]
     pub fn series_handle<'l>(
         &self,
         labels: impl Iterator<Item = (&'l str, &'l str)> + Clone,
@@ -130,7 +127,6 @@ impl StoreWriter {
     ///
     /// # Errors
     /// As [`StoreWriter::frame`].
-    #[doc(hidden)]
     pub fn end_series(&mut self, ended: &[EndedSeries]) -> Result<(), StoreError> {
         self.check_backlog()?;
         for EndedSeries { host, time_ms, names } in ended {
@@ -185,7 +181,6 @@ impl StoreWriter {
     ///
     /// # Errors
     /// As [`StoreWriter::frame`].
-    #[doc(hidden)]
     pub fn append_batch(
         &mut self,
         batch: SampleBatch,

@@ -163,7 +163,8 @@ fn seal_rows(
     Ok(())
 }
 
-fn corrupt(why: String) -> StoreError {
+fn corrupt(why: impl std::fmt::Display) -> StoreError {
+    let why = why.to_string();
     StoreError::Corrupt { path: PathBuf::from("young"), offset: 0, why }
 }
 

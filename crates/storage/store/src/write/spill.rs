@@ -4,6 +4,7 @@
 //! space is freed when its last block is dropped. Blocks stay in memory if the disk is short of room or a
 //! write fails. So do the first few megabytes of remote-write, which spares a small machine's flash a third of its writes.
 
+use crate::DecodeError;
 use crate::block::BlockData;
 use crate::encryption::pages::{ByteRun, PagedFile};
 use std::borrow::Cow;
@@ -106,13 +107,13 @@ impl BlockBytes {
     }
 
     /// Returns the whole block, reading it if it was spilled.
-    pub(crate) fn bytes(&self) -> Result<Cow<'_, [u8]>, String> {
+    pub(crate) fn bytes(&self) -> Result<Cow<'_, [u8]>, DecodeError> {
         match self.data() {
             BlockData::Memory(bytes) => Ok(Cow::Borrowed(bytes)),
             BlockData::File(file, at, count) => {
                 let mut bytes = vec![0; count as usize];
                 let block = ByteRun { start: at, bytes: u64::from(count) };
-                file.read_item(block, 0, &mut bytes).map_err(|why| why.to_string())?;
+                file.read_item(block, 0, &mut bytes)?;
                 Ok(Cow::Owned(bytes))
             }
         }

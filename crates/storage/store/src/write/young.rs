@@ -3,6 +3,7 @@
 
 use super::section::{HeadSection, YoungBlock};
 use super::spill::{BlockBytes, SpillFile};
+use crate::DecodeError;
 use crate::block::encode::{BlockContent, LEVEL_YOUNG, encode};
 use crate::block::{Block, BlockData, BlockMeta, ROWS_MAX, RowTable};
 use std::sync::Arc;
@@ -116,11 +117,11 @@ pub(super) fn encode_rows(
     }
 }
 
-pub(super) fn decode_body(body: &BlockBytes) -> Result<RowTable, String> {
+pub(super) fn decode_body(body: &BlockBytes) -> Result<RowTable, DecodeError> {
     decode_rows(&body.bytes()?)
 }
 
-pub(crate) fn decode_rows(bytes: &[u8]) -> Result<RowTable, String> {
+pub(crate) fn decode_rows(bytes: &[u8]) -> Result<RowTable, DecodeError> {
     Block::open(BlockData::Memory(bytes))?.rows()
 }
 

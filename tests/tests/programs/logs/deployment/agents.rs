@@ -2,7 +2,6 @@
 
 use super::{REDACT, apply, apply_now, config, login, pipeline, redactions};
 use crate::logs::harness::{LogAgent, Server, numbered};
-use crate::support::PREVIOUS;
 use std::io::Write;
 use strobe_tests::{Folder, wait};
 
@@ -118,27 +117,6 @@ fn a_version_that_a_host_rejects_still_redacts() {
     agent.program.start();
     assert_eq!(redactions(&server, WEB, 1), [true]);
     assert!(agent.program.output().contains("rejected fleet configuration version 1"));
-}
-
-#[test]
-fn a_new_host_waits_while_its_broker_cannot_send_pipelines() {
-    let folder = Folder::new("pipelines-wait");
-    let mut server = Server::start(&folder, &[]);
-    apply_now(&server, &pipeline(REDACT));
-
-    // A broker of the first protocol sends no configuration at all.
-    server.program.stop();
-    server.program.command().env(PREVIOUS.0, PREVIOUS.1);
-    server.restart();
-    let agent = server.agent(&folder, "web", &[]);
-    agent.append("app.log", &[login(0)]);
-    wait("the line is read", || server.metric("strobe_log_input_entries_total") == Some(1));
-    assert_eq!(server.metric("strobe_log_uplink_unacknowledged_bytes"), Some(0));
-
-    server.program.stop();
-    server.program.command().env_remove(PREVIOUS.0);
-    server.restart();
-    assert_eq!(redactions(&server, WEB, 1), [true]);
 }
 
 #[test]

@@ -8,7 +8,7 @@ use crate::access::support::{StrobeSetup, TestStrobe};
 use crate::logs::harness::{
     HOUR_NS, Server, entries_of, lines_of, program_path, range_query, wall_ns,
 };
-use crate::support::{Broker, Cluster, Version};
+use crate::support::{Broker, Cluster};
 use serde_json::json;
 use std::path::Path;
 use std::process::Command;
@@ -119,24 +119,17 @@ fn the_fleet_changes_retention_and_limits_also_across_a_restart() {
 }
 
 #[test]
-fn a_cluster_needs_all_members_upgraded_and_no_quorum_to_redact() {
+fn a_cluster_needs_no_quorum_to_redact() {
     let addresses = [(); 2].map(|()| reserve_address());
     let start = |at: usize| {
         let program = ["strobe", "up", "--no-agent", "--listen", &addresses[at]];
         let name = format!("pipelines-cluster-{at}");
         let mut broker = Broker::before_its_start(&name, reserve_address(), &program);
-        if at == 1 {
-            broker.version = Version::OldProtocols;
-        }
         broker.begin();
         broker
     };
     let mut cluster = Cluster::made_of((0..2).map(start).collect());
     let dir = cluster.dir(0);
-    let printed = apply(Path::new(&dir), &pipeline(REDACT), &["--now"]).unwrap_err();
-    assert!(printed.contains("runs an older version"), "{printed}");
-
-    cluster.upgrade(1);
     wait("it is accepted", || {
         let applied = apply(Path::new(&dir), &pipeline(REDACT), &["--now"]);
         applied.is_ok() || config(Path::new(&dir), &["show"]).is_ok_and(|it| it.contains("emails"))

@@ -1,6 +1,7 @@
 //! Bounds the work of the templates on one line. It is counted in bytes, so it bounds their memory too.
 
 use gotmpl::Value;
+use strobe_go_template::RenderError;
 
 #[derive(Debug, Default)]
 pub(super) struct WorkBudget {
@@ -14,14 +15,16 @@ impl WorkBudget {
     }
 
     /// Pays for one step that handles `bytes`.
-    pub(super) fn spend(&mut self, bytes: usize) -> Result<(), String> {
+    pub(super) fn spend(&mut self, bytes: usize) -> Result<(), RenderError> {
         let left = self.left.checked_sub(bytes.saturating_add(STEP_WORK));
         self.left = left.unwrap_or(0);
-        left.map(drop).ok_or_else(|| "the template is too expensive, or its result too long".into())
+        left.map(drop).ok_or(RenderError::TooExpensive(
+            "the template is too expensive, or its result too long",
+        ))
     }
 
     /// Pays for reading all of a value.
-    pub(super) fn spend_on(&mut self, value: &Value) -> Result<(), String> {
+    pub(super) fn spend_on(&mut self, value: &Value) -> Result<(), RenderError> {
         self.spend(size(value))
     }
 }

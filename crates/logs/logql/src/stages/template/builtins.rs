@@ -6,6 +6,7 @@ use super::values::{print_value, text_value};
 use gotmpl::{Template, Value};
 use std::cmp::Ordering;
 use std::sync::OnceLock;
+use strobe_go_template::RenderError;
 use strobe_go_template::calendar;
 
 /// Returns `None` if no such function takes these arguments.
@@ -13,7 +14,7 @@ pub(super) fn call(
     name: &str,
     arguments: &[Value],
     budget: &mut WorkBudget,
-) -> Result<Option<Value>, String> {
+) -> Result<Option<Value>, RenderError> {
     let describe = |why: gotmpl::TemplateError| why.to_string();
     Ok(Some(match (name, arguments) {
         // The executor has stopped at the argument that decides.
@@ -32,16 +33,19 @@ pub(super) fn call(
         ("len", [value]) => {
             return Ok(value.len().and_then(|it| it.try_into().ok()).map(Value::Int));
         }
-        ("index", [value, keys @ ..]) => {
-            keys.iter().try_fold(value.clone(), |value, key| value.index(key)).map_err(describe)?
+        ("index", [value, keys @ ..]) => keys
+            .iter()
+            .try_fold(value.clone(), |value, key| value.index(key))
+            .map_err(|why| RenderError::Arguments(describe(why)))?,
+        ("slice", [value]) => {
+            value.slice(None, None).map_err(|why| RenderError::Arguments(describe(why)))?
         }
-        ("slice", [value]) => value.slice(None, None).map_err(describe)?,
         ("slice", [value, Value::Int(start)]) => {
-            value.slice(Some(*start), None).map_err(describe)?
+            value.slice(Some(*start), None).map_err(|why| RenderError::Arguments(describe(why)))?
         }
-        ("slice", [value, Value::Int(start), Value::Int(end)]) => {
-            value.slice(Some(*start), Some(*end)).map_err(describe)?
-        }
+        ("slice", [value, Value::Int(start), Value::Int(end)]) => value
+            .slice(Some(*start), Some(*end))
+            .map_err(|why| RenderError::Arguments(describe(why)))?,
 
         ("print", _) => text_value(print_all(arguments)),
         ("println", _) => {
@@ -58,7 +62,7 @@ pub(super) fn call(
     }))
 }
 
-fn is_equal(a: &Value, b: &Value) -> Result<bool, String> {
+fn is_equal(a: &Value, b: &Value) -> Result<bool, RenderError> {
     match (a, b) {
         (Value::Bool(a), Value::Bool(b)) => Ok(a == b),
         (Value::Nil, other) | (other, Value::Nil) => Ok(matches!(other, Value::Nil)),
@@ -66,12 +70,19 @@ fn is_equal(a: &Value, b: &Value) -> Result<bool, String> {
     }
 }
 
-fn order(a: &Value, b: &Value) -> Result<Option<Ordering>, String> {
+fn order(a: &Value, b: &Value) -> Result<Option<Ordering>, RenderError> {
     match [a, b].map(calendar::as_number) {
         [Value::String(a), Value::String(b)] => Ok(Some(a.cmp(&b))),
         [Value::Int(a), Value::Int(b)] => Ok(Some(a.cmp(&b))),
-        [a, b] => (a.as_float().zip(b.as_float()).map(|(a, b)| a.partial_cmp(&b)))
-            .ok_or_else(|| format!("cannot compare {} with {}", a.type_name(), b.type_name())),
+        [a, b] => {
+            (a.as_float().zip(b.as_float()).map(|(a, b)| a.partial_cmp(&b))).ok_or_else(|| {
+                RenderError::Arguments(format!(
+                    "cannot compare {} with {}",
+                    a.type_name(),
+                    b.type_name()
+                ))
+            })
+        }
     }
 }
 
@@ -95,7 +106,7 @@ fn pay_for_directives(
     format: &str,
     values: &[Value],
     budget: &mut WorkBudget,
-) -> Result<(), String> {
+) -> Result<(), RenderError> {
     let largest = values.iter().map(size).max().unwrap_or(0);
     let padded_count = 1 + values.iter().filter_map(item_count).sum::<usize>();
     for directive in format.split('%').skip(1) {
@@ -105,7 +116,9 @@ fn pay_for_directives(
         for digits in flags.split(|letter: char| !letter.is_ascii_digit()) {
             // Rust's formatter panics beyond 65,535 digits.
             if digits.len() > 4 || flags.contains('*') {
-                return Err("a width or a precision must be a number below 10000".to_owned());
+                return Err(RenderError::Invalid(
+                    "a width or a precision must be a number below 10000",
+                ));
             }
             cost += digits.parse().unwrap_or(0) * padded_count;
         }
@@ -120,11 +133,12 @@ fn item_count(value: &Value) -> Option<usize> {
 }
 
 /// The library offers `printf` only to templates, so there is one for each number of arguments.
-fn printf(arguments: &[Value]) -> Result<String, String> {
+fn printf(arguments: &[Value]) -> Result<String, RenderError> {
     static CALLS: [OnceLock<Template>; 64] = [const { OnceLock::new() }; 64];
     let call = CALLS.get(arguments.len()).ok_or("too many arguments")?.get_or_init(|| {
         let operands: String = (0..arguments.len()).map(|it| format!(" (index . {it})")).collect();
         Template::new("printf").parse(&format!("{{{{printf{operands}}}}}")).expect("it is valid")
     });
-    call.execute_to_string(&Value::List(arguments.into())).map_err(|why| why.to_string())
+    call.execute_to_string(&Value::List(arguments.into()))
+        .map_err(|why| RenderError::Arguments(why.to_string()))
 }

@@ -6,6 +6,7 @@ use crate::stages::error::PipelineError;
 use crate::stages::labels::{LabelDemand, LineLabels};
 use gotmpl::TemplateError;
 use gotmpl::parse::{Expr, ListNode, Node, PipeNode};
+use strobe_go_template::RenderError;
 use strobe_go_template::parser::TemplateSource;
 
 #[derive(Debug)]
@@ -33,12 +34,12 @@ impl LineTemplate {
             TemplateError::Parse { message, .. } | TemplateError::Lex { message, .. } => message,
             other => other.to_string(),
         });
-        let parsed = parsed.map_err(PipelineError::Template)?;
+        let parsed = parsed.map_err(|why| PipelineError::Template(why.to_string()))?;
         if !parsed.definitions.is_empty() {
             return Err(PipelineError::Template(NO_DEFINITIONS.to_owned()));
         }
         let mut usage = TemplateUsage::default();
-        usage.visit_list(&parsed.body).map_err(PipelineError::Template)?;
+        usage.visit_list(&parsed.body).map_err(|why| PipelineError::Template(why.to_string()))?;
         Ok(Self { body: parsed.body, usage })
     }
 
@@ -60,13 +61,13 @@ impl LineTemplate {
         labels: &LineLabels<'_>,
         state: &mut TemplateState,
         output: &mut Vec<u8>,
-    ) -> Result<(), String> {
+    ) -> Result<(), RenderError> {
         execute(&self.body, input, labels, state, output)
     }
 }
 
 impl TemplateUsage {
-    fn visit_list(&mut self, list: &ListNode) -> Result<(), String> {
+    fn visit_list(&mut self, list: &ListNode) -> Result<(), RenderError> {
         for node in &list.nodes {
             match node {
                 Node::List(inner) => self.visit_list(inner)?,
@@ -78,29 +79,34 @@ impl TemplateUsage {
                     branch.else_body.iter().try_for_each(|body| self.visit_list(body))?;
                     self.variables.truncate(outer_count);
                 }
-                Node::Template(_) | Node::Define(_) => return Err(NO_DEFINITIONS.to_owned()),
+                Node::Template(_) | Node::Define(_) => {
+                    return Err(RenderError::Invalid(NO_DEFINITIONS));
+                }
                 Node::Text(_) | Node::Break(_) | Node::Continue(_) => {}
             }
         }
         Ok(())
     }
 
-    fn visit_pipe(&mut self, pipe: &PipeNode) -> Result<(), String> {
+    fn visit_pipe(&mut self, pipe: &PipeNode) -> Result<(), RenderError> {
         let mut operands = pipe.commands.iter().flat_map(|command| &command.args);
         operands.try_for_each(|operand| self.visit_operand(operand))?;
         self.variables.extend(pipe.decl.iter().map(ToString::to_string));
         Ok(())
     }
 
-    fn visit_operand(&mut self, operand: &Expr) -> Result<(), String> {
+    fn visit_operand(&mut self, operand: &Expr) -> Result<(), RenderError> {
         match operand {
             Expr::Identifier(_, name) if !is_function(name) => {
-                return Err(format!("function {:?} not defined", name.as_str()));
+                return Err(RenderError::Syntax(format!(
+                    "function {:?} not defined",
+                    name.as_str()
+                )));
             }
             Expr::Identifier(_, name) => self.reads_line |= name == "__line__",
             Expr::Variable(_, name, _) if name != "$" => {
                 if !self.variables.iter().any(|known| known == name) {
-                    return Err(format!("undefined variable {name}"));
+                    return Err(RenderError::UndefinedVariable(name.to_string()));
                 }
             }
             Expr::Field(_, fields) | Expr::Variable(_, _, fields) => match fields.first() {

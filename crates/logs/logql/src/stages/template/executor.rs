@@ -7,6 +7,7 @@ use crate::stages::labels::LineLabels;
 use gotmpl::Value;
 use gotmpl::parse::{Expr, ListNode, SmolStr};
 use std::sync::Arc;
+use strobe_go_template::RenderError;
 use strobe_go_template::executor::{self, TemplateHost};
 use strobe_wire::logs::ENTRY_TEXT_BYTES_MAX;
 
@@ -31,19 +32,19 @@ pub(super) fn execute(
     labels: &LineLabels<'_>,
     state: &mut TemplateState,
     output: &mut Vec<u8>,
-) -> Result<(), String> {
+) -> Result<(), RenderError> {
     executor::execute(body, Vec::new(), &mut LineRenderer { input, labels, state, output })
 }
 
 impl TemplateHost<'_> for LineRenderer<'_> {
     const RANGES_OVER_ANY_EMPTY: bool = true;
 
-    fn spend(&mut self, bytes: usize) -> Result<(), String> {
+    fn spend(&mut self, bytes: usize) -> Result<(), RenderError> {
         self.state.budget.spend(bytes)
     }
 
     /// Returns one label, or all as a map.
-    fn data(&mut self, fields: &mut &[SmolStr]) -> Result<Value, String> {
+    fn data(&mut self, fields: &mut &[SmolStr]) -> Result<Value, RenderError> {
         let value = match fields.split_off_first() {
             Some(name) => text_value(self.labels.value(name)),
             None => {
@@ -56,7 +57,7 @@ impl TemplateHost<'_> for LineRenderer<'_> {
         self.state.budget.spend_on(&value).map(|()| value)
     }
 
-    fn call(&mut self, name: &str, arguments: &[Value]) -> Result<Value, String> {
+    fn call(&mut self, name: &str, arguments: &[Value]) -> Result<Value, RenderError> {
         match (name, arguments) {
             ("__line__", []) => {
                 self.state.budget.spend(self.input.line.len())?;
@@ -64,7 +65,10 @@ impl TemplateHost<'_> for LineRenderer<'_> {
             }
             ("__timestamp__", []) => time_value(self.input.time_ns.into()),
             ("now", []) => time_value(self.input.now_ns.into()),
-            _ => self.state.call(name, arguments).map_err(|why| format!("{name}: {why}")),
+            _ => self.state.call(name, arguments).map_err(|why| RenderError::InFunction {
+                name: name.to_owned(),
+                cause: Box::new(why),
+            }),
         }
     }
 
@@ -73,17 +77,17 @@ impl TemplateHost<'_> for LineRenderer<'_> {
         receiver: &Value,
         name: &str,
         arguments: &[Value],
-    ) -> Result<Value, String> {
+    ) -> Result<Value, RenderError> {
         self.spend(0)?;
         arguments.iter().try_for_each(|argument| self.state.budget.spend_on(argument))?;
         call_method(receiver, name, arguments)
     }
 
-    fn write_text(&mut self, text: &str) -> Result<(), String> {
+    fn write_text(&mut self, text: &str) -> Result<(), RenderError> {
         self.write(text.as_bytes())
     }
 
-    fn write_value(&mut self, value: &Value) -> Result<(), String> {
+    fn write_value(&mut self, value: &Value) -> Result<(), RenderError> {
         match value.as_str() {
             Some(text) => self.write_text(text),
             None => self.write_text(&print_value(value)),
@@ -91,7 +95,7 @@ impl TemplateHost<'_> for LineRenderer<'_> {
     }
 
     /// The usual actions need no value, and `{{ __line__ }}` keeps invalid UTF-8.
-    fn write_operand(&mut self, operand: &Expr, is_dot_data: bool) -> Result<bool, String> {
+    fn write_operand(&mut self, operand: &Expr, is_dot_data: bool) -> Result<bool, RenderError> {
         let bytes = match operand {
             Expr::Field(_, fields) if is_dot_data && fields.len() == 1 => {
                 fields.first().map_or("", |it| self.labels.value(it)).as_bytes()
@@ -108,10 +112,14 @@ impl TemplateHost<'_> for LineRenderer<'_> {
 }
 
 impl LineRenderer<'_> {
-    fn write(&mut self, bytes: &[u8]) -> Result<(), String> {
+    fn write(&mut self, bytes: &[u8]) -> Result<(), RenderError> {
         self.state.budget.spend(bytes.len())?;
         if self.output.len() + bytes.len() > OUTPUT_BYTES_MAX {
-            return Err(format!("the result is longer than {} KiB", OUTPUT_BYTES_MAX >> 10));
+            return Err(RenderError::Limit {
+                before: "the result is longer than",
+                max: OUTPUT_BYTES_MAX >> 10,
+                after: "KiB",
+            });
         }
         self.output.extend_from_slice(bytes);
         Ok(())

@@ -8,13 +8,14 @@ use gotmpl::Value;
 use regex::Regex;
 use std::collections::HashMap;
 use std::sync::Arc;
+use strobe_go_template::RenderError;
 use strobe_go_template::builtins::is_builtin;
 
 /// What the templates of one processor share.
 #[derive(Debug, Default)]
 pub(in crate::stages) struct TemplateState {
     pub(super) budget: WorkBudget,
-    regexes: HashMap<String, Result<Arc<Regex>, String>>,
+    regexes: HashMap<String, Result<Arc<Regex>, RenderError>>,
 }
 
 pub(super) fn is_function(name: &str) -> bool {
@@ -26,7 +27,7 @@ impl TemplateState {
         self.budget = WorkBudget::for_line(line_bytes);
     }
 
-    pub(super) fn call(&mut self, name: &str, arguments: &[Value]) -> Result<Value, String> {
+    pub(super) fn call(&mut self, name: &str, arguments: &[Value]) -> Result<Value, RenderError> {
         use Value::String as Text;
         // These take the same time for a value of any size.
         if !matches!(name, "len" | "index" | "and" | "or" | "not" | "default") {
@@ -58,12 +59,20 @@ impl TemplateState {
                 .or_else(|| time_functions::call(name, arguments).transpose())
                 .unwrap_or_else(|| {
                     let types: Vec<_> = arguments.iter().map(Value::type_name).collect();
-                    Err(format!("wrong number or types of arguments ({})", types.join(", ")))
+                    Err(RenderError::Arguments(format!(
+                        "wrong number or types of arguments ({})",
+                        types.join(", ")
+                    )))
                 }),
         }
     }
 
-    fn replace_matches(&mut self, regex: &Regex, text: &str, with: &str) -> Result<Value, String> {
+    fn replace_matches(
+        &mut self,
+        regex: &Regex,
+        text: &str,
+        with: &str,
+    ) -> Result<Value, RenderError> {
         let reference_count = with.matches('$').count();
         let mut result = String::new();
         let mut end = 0;
@@ -77,15 +86,21 @@ impl TemplateState {
         Ok(text_value(result + text.get(end..).unwrap_or_default()))
     }
 
-    fn regex(&mut self, pattern: &str) -> Result<Arc<Regex>, String> {
+    fn regex(&mut self, pattern: &str) -> Result<Arc<Regex>, RenderError> {
         if let Some(known) = self.regexes.get(pattern) {
             return known.clone();
         }
         // Compiling takes up to milliseconds, which is too much for each line.
         if self.regexes.len() >= REGEXES_MAX {
-            return Err(format!("templates may use at most {REGEXES_MAX} regular expressions"));
+            return Err(RenderError::Limit {
+                before: "templates may use at most",
+                max: REGEXES_MAX,
+                after: "regular expressions",
+            });
         }
-        let regex = regexes::compile(pattern).map(Arc::new).map_err(|why| why.to_string());
+        let regex = regexes::compile(pattern)
+            .map(Arc::new)
+            .map_err(|why| RenderError::Arguments(why.to_string()));
         self.regexes.insert(pattern.to_owned(), regex.clone());
         regex
     }

@@ -2,10 +2,11 @@
 
 use super::values::{to_float, to_integer};
 use gotmpl::Value;
+use strobe_go_template::RenderError;
 use strobe_log_syntax::quantity::{parse_bytes, parse_seconds};
 
 /// Returns `None` if no such function takes these arguments.
-pub(super) fn call(name: &str, arguments: &[Value]) -> Result<Option<Value>, String> {
+pub(super) fn call(name: &str, arguments: &[Value]) -> Result<Option<Value>, RenderError> {
     use Value::{Float, Int, String as Text};
     let integers = |combine: fn(i64, i64) -> i64| {
         Ok(arguments.iter().map(to_integer).reduce(combine).map(Int))
@@ -21,7 +22,7 @@ pub(super) fn call(name: &str, arguments: &[Value]) -> Result<Option<Value>, Str
                 _ => to_integer(it) == 0,
             }) =>
         {
-            return Err("division by zero".to_owned());
+            return Err(RenderError::Invalid("division by zero"));
         }
         ("add", _) => return integers(i64::wrapping_add),
         ("sub", [_, _]) => return integers(i64::wrapping_sub),

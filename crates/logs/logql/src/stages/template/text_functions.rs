@@ -6,13 +6,14 @@ use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use gotmpl::Value;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use strobe_go_template::RenderError;
 
 /// Returns `None` if no such function takes these arguments.
 pub(super) fn call(
     name: &str,
     arguments: &[Value],
     budget: &mut WorkBudget,
-) -> Result<Option<Value>, String> {
+) -> Result<Option<Value>, RenderError> {
     use Value::{Int, String as Text};
     let result = match (name, arguments) {
         (_, [Text(text)]) => convert(name, text)?,
@@ -43,7 +44,7 @@ pub(super) fn encode_query(text: &str) -> String {
     utf8_percent_encode(text, ESCAPED).to_string().replace(' ', "+")
 }
 
-fn convert(name: &str, text: &str) -> Result<Option<String>, String> {
+fn convert(name: &str, text: &str) -> Result<Option<String>, RenderError> {
     Ok(Some(match name {
         "lower" | "ToLower" => text.to_lowercase(),
         "upper" | "ToUpper" => text.to_uppercase(),
@@ -54,7 +55,7 @@ fn convert(name: &str, text: &str) -> Result<Option<String>, String> {
             let is_escape =
                 |rest: &str| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
             if !text.split('%').skip(1).all(is_escape) {
-                return Err("invalid URL escape".to_owned());
+                return Err(RenderError::Invalid("invalid URL escape"));
             }
             percent_decode_str(&text.replace('+', " ")).decode_utf8_lossy().into_owned()
         }
@@ -71,7 +72,7 @@ fn trim_or_test(
     name: &str,
     [first, second]: [&str; 2],
     budget: &mut WorkBudget,
-) -> Result<Option<Value>, String> {
+) -> Result<Option<Value>, RenderError> {
     // The deprecated functions take the text first.
     let [part, text] = if name.starts_with('T') { [second, first] } else { [first, second] };
     if matches!(name, "trimAll" | "Trim" | "TrimLeft" | "TrimRight") {
@@ -97,7 +98,7 @@ fn resize(
     signed_count: i64,
     text: &str,
     budget: &mut WorkBudget,
-) -> Result<Option<String>, String> {
+) -> Result<Option<String>, RenderError> {
     let count = usize::try_from(signed_count.unsigned_abs()).unwrap_or(usize::MAX);
     let length = text.chars().count();
     let head = || text.chars().take(count).collect::<String>();
@@ -113,7 +114,7 @@ fn resize(
         "alignLeft" => head() + &repeat(" ", count.saturating_sub(length))?,
         "alignRight" => repeat(" ", count.saturating_sub(length))? + &tail(),
         "repeat" | "indent" | "nindent" if signed_count < 0 => {
-            return Err("the count is negative".to_owned());
+            return Err(RenderError::Invalid("the count is negative"));
         }
         "repeat" => repeat(text, count)?,
         "indent" | "nindent" => {

@@ -3,12 +3,13 @@
 use super::values::{print_value, text_value};
 use gotmpl::Value;
 use jiff::tz::TimeZone;
+use strobe_go_template::RenderError;
 use strobe_go_template::calendar;
 use strobe_go_template::go_time::{GoTime, ZERO_TIME_MS, call_duration};
 use strobe_go_template::time_parser::parse_time_in;
 
 /// Returns `None` if no such function takes these arguments.
-pub(super) fn call(name: &str, arguments: &[Value]) -> Result<Option<Value>, String> {
+pub(super) fn call(name: &str, arguments: &[Value]) -> Result<Option<Value>, RenderError> {
     use Value::{Int, String as Text};
     let epoch =
         |time, method| call_method(time, method, &[]).map(|it| text_value(print_value(&it)));
@@ -24,7 +25,8 @@ pub(super) fn call(name: &str, arguments: &[Value]) -> Result<Option<Value>, Str
         ("toDateInZone", [Text(layout), Text(zone), Text(text)]) => {
             let zone = match &**zone {
                 "" | "Local" | "UTC" => TimeZone::UTC,
-                name => TimeZone::get(name).map_err(|_| format!("unknown time zone {name:.60}"))?,
+                name => TimeZone::get(name)
+                    .map_err(|_| RenderError::Arguments(format!("unknown time zone {name:.60}")))?,
             };
             to_date(layout, text, &zone)
         }
@@ -39,7 +41,7 @@ pub(super) fn call(name: &str, arguments: &[Value]) -> Result<Option<Value>, Str
                 13 => 1_000_000,
                 16 => 1000,
                 19 => 1,
-                _ => return Err("expected 5, 10, 13, 16 or 19 digits".to_owned()),
+                _ => return Err(RenderError::Invalid("expected 5, 10, 13, 16 or 19 digits")),
             };
             time_value(unit_ns * text.parse::<i128>().or(Err("not an integer"))?)?
         }
@@ -47,7 +49,7 @@ pub(super) fn call(name: &str, arguments: &[Value]) -> Result<Option<Value>, Str
     }))
 }
 
-pub(super) fn time_value(ns: i128) -> Result<Value, String> {
+pub(super) fn time_value(ns: i128) -> Result<Value, RenderError> {
     Ok(GoTime::from_ns(ns).ok_or("the time is out of range")?.to_value())
 }
 
@@ -56,7 +58,7 @@ pub(super) fn call_method(
     receiver: &Value,
     name: &str,
     arguments: &[Value],
-) -> Result<Value, String> {
+) -> Result<Value, RenderError> {
     let result = match receiver {
         Value::Map(_) | Value::Nil if arguments.is_empty() => {
             Some(receiver.field(name).cloned().unwrap_or(Value::Nil))
@@ -75,7 +77,10 @@ pub(super) fn call_method(
         _ if name == "String" && calendar::is_named(receiver) => Some(calendar::as_name(receiver)),
         _ => None,
     };
-    result.ok_or_else(|| format!("cannot evaluate .{name} of a {}", receiver.type_name()))
+    result.ok_or_else(|| RenderError::NoField {
+        name: name.to_owned(),
+        type_name: receiver.type_name(),
+    })
 }
 
 /// As in Loki, text that does not fit the layout is the beginning of the year 1.

@@ -28,7 +28,7 @@ fn together(
             depth,
             limits: LIMITS,
             next: None,
-            version: newest_page(),
+            version: PAGE_VERSION,
             shares: false,
         };
         loop {
@@ -74,7 +74,7 @@ fn rows_in_several_stores_are_each_there_once() {
             let differ = found.1.iter().zip(&wanted.1).find(|(found, wanted)| found != wanted);
             assert_eq!((differ, found.1.len()), (None, wanted.1.len()), "{:?}", found.0);
         }
-        assert_eq!(seen.warnings(), Vec::<String>::new());
+        assert_eq!(seen.warning_texts(), Vec::<String>::new());
         let (seen, _) = together(&a.0, &[&b.0, &c.0], PageDepth::Names, bytes_max);
         let names = |store: &Store| {
             store.series(&[], ALL, &LIMITS).unwrap().into_iter().collect::<BTreeSet<_>>()
@@ -232,7 +232,7 @@ fn a_page_that_does_not_check_is_refused() {
         depth,
         limits: LIMITS,
         next: None,
-        version: newest_page(),
+        version: PAGE_VERSION,
         shares: false,
     };
     let page = store.page(&wanted, &|| false).unwrap();
@@ -242,28 +242,28 @@ fn a_page_that_does_not_check_is_refused() {
         broken[at] ^= 1 << (at % 8);
         // Nothing may panic; what is refused is refused with a sentence.
         if let Err(why) = PeerParts::new(ALL, false).take(&broken) {
-            assert!(!why.is_empty());
+            assert!(!why.to_string().is_empty());
         }
         assert!(PeerParts::new(ALL, false).take(&page[..at]).is_err(), "cut at {at}");
     }
 }
 
-/// Brokers of neighbouring versions run side by side: who asks names the newest form that it reads, and who
-/// never heard of forms is answered in the first one. A form from the future is refused in words.
+/// Brokers of neighbouring versions run side by side: who asks names the newest form that it reads.
+/// A form from the future is refused in words.
 #[test]
 fn pages_are_of_a_form_that_both_know() {
     let place = Place::new("elsewhere-versions");
     let (store, mut writer, _) = place.open();
     write(&mut writer, HOST, 0..100);
-    // As the last version asks: it has no word for forms.
+    // As version 0.1.3 asks.
     let old = format!(
         r#"{{"matchers":[],"range":{{"start_ms":{T0},"end_ms":{}}},"depth":{{"Samples":null}},
-            "limits":{{"series_max":1000,"samples_max":100000}},"next":null}}"#,
+            "limits":{{"series_max":1000,"samples_max":100000}},"next":null,"version":3,"shares":false}}"#,
         T0 + 10_000_000
     );
     let old: PageRequest = serde_json::from_str(&old).unwrap();
-    let newest = newest_page();
-    for (asked, answered) in [(old.version, 1), (2, 2), (newest, newest), (99, newest)] {
+    let newest = PAGE_VERSION;
+    for (asked, answered) in [(old.version, 3), (newest, newest), (99, newest)] {
         let page = store.page(&PageRequest { version: asked, ..old.clone() }, &|| false).unwrap();
         assert_eq!(page[0], answered);
         let elsewhere = PeerParts::new(ALL, false);
@@ -272,6 +272,9 @@ fn pages_are_of_a_form_that_both_know() {
         let mut newer = page;
         newer[0] = newest + 1;
         let why = PeerParts::new(ALL, false).take(&newer).unwrap_err();
-        assert!(why.contains("format version 4, but this broker supports 1 to 3"), "{why}");
+        assert!(
+            why.to_string().contains("format version 5, but this broker supports 3 to 4"),
+            "{why}"
+        );
     }
 }

@@ -69,7 +69,7 @@ fn samples_without_their_definition_go_to_no_other_series() {
     let mut defined = DefinedSeries::default();
     defined.define(&first[0], &mut NameInterner::default()).unwrap();
     let read = defined.read(&second[1], &mut |series, _| panic!("taken for {series:?}"));
-    assert_eq!(read.unwrap_err(), "the names of 1 samples are missing");
+    assert_eq!(read.unwrap_err().to_string(), "the names of 1 samples are missing");
 }
 
 #[test]
