@@ -3,7 +3,12 @@
 .PHONY: run cluster test test-all test-rest drills test-hardware test-kubernetes test-cross web api lint check release-check tune perf bench package agent-small install-c soak soak-week check-run setup-run setup-cluster setup-test setup-kubernetes setup-lint setup-bench setup-perf setup-package clean
 
 # One unit for each crate takes the least CPU time, but leaves further cores idle while the broker compiles.
-run cluster: export CARGO_PROFILE_QUICK_CODEGEN_UNITS ?= $(shell [ "$$(nproc)" -le 2 ] && echo 1 || echo 16)
+CODEGEN_UNITS = $(shell [ "$$(nproc)" -le 2 ] && echo 1 || echo 16)
+run cluster: export CARGO_PROFILE_QUICK_CODEGEN_UNITS ?= $(CODEGEN_UNITS)
+
+# A suite compiles everything once. `scripts/test` keeps the settings that make a rebuild quick.
+test test-all test-rest: export CARGO_INCREMENTAL ?= 0
+test test-all test-rest: export CARGO_PROFILE_DEV_CODEGEN_UNITS ?= $(CODEGEN_UNITS)
 
 run: ARGS ?= --logs '/var/log/**/*.log' --journal
 run: setup-run web

@@ -33,4 +33,4 @@ pub fn start(interface: Ipv4Addr, instance: &str, port: u16) -> io::Result<()> {
 }
 
 /// The DNS-SD service type of an agent.
-pub const SERVICE: &str = "_strobe-agent._tcp.local";
+pub(crate) const SERVICE: &str = "_strobe-agent._tcp.local";

@@ -51,8 +51,7 @@ pub(crate) fn cpu_ns_of_thread(thread_id: i32) -> u64 {
 
 /// Returns the time from `now_ns` to the next multiple of `every`, offset by `after`. It is at least a
 /// quarter of `every`, so that it does not repeat a tick that has just happened.
-#[must_use]
-pub fn until_multiple_ns(now_ns: i64, every: Duration, after: Duration) -> i64 {
+pub(crate) fn until_multiple_ns(now_ns: i64, every: Duration, after: Duration) -> i64 {
     let every_ns = ns(every).max(1);
 
     // `rem_euclid` keeps this positive even if the wall clock is before 1970.
@@ -64,8 +63,7 @@ pub fn until_multiple_ns(now_ns: i64, every: Duration, after: Duration) -> i64 {
 /// Returns this host's offset within the interval, which keeps a fleet with synchronised clocks from
 /// reading and sending in the same millisecond. The offset is in the first half of the interval, stays the
 /// same across restarts, and is never zero, where other programs' timers fire.
-#[must_use]
-pub fn moment(every: Duration, host: u128) -> Duration {
+pub(crate) fn moment(every: Duration, host: u128) -> Duration {
     let spread = (every / 2).min(SPREAD_MAX);
     // The id's low 16 bits are random, and serve as a fraction of the spread.
     let share = u32::try_from(host & 0xffff).unwrap_or(0);

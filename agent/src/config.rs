@@ -100,7 +100,7 @@ impl fmt::Debug for AgentConfig {
 
 /// A host's configuration with a version of the fleet's applied.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct EffectiveConfig {
+pub(crate) struct EffectiveConfig {
     /// The configuration to run.
     pub config: AgentConfig,
     /// The version's keys that were ignored because the host locks them.
@@ -202,7 +202,7 @@ impl AgentConfig {
     ///
     /// # Errors
     /// The first value that is wrong.
-    pub fn apply_fleet(
+    pub(crate) fn apply_fleet(
         &self,
         version: u64,
         values: &[(String, String)],
@@ -266,8 +266,7 @@ impl AgentConfig {
     }
 
     /// Returns the spool's configuration, unless the spool is off.
-    #[must_use]
-    pub fn spool(&self) -> Option<SpoolConfig> {
+    pub(crate) fn spool(&self) -> Option<SpoolConfig> {
         (0 < self.spool_bytes).then(|| SpoolConfig {
             dir: self.dir.join("spool"),
             disk_bytes_max: self.spool_bytes,
@@ -303,8 +302,7 @@ impl AgentConfig {
     }
 
     /// Returns the sampler's part of the configuration.
-    #[must_use]
-    pub fn sampler_config(&self) -> SamplerConfig {
+    pub(crate) fn sampler_config(&self) -> SamplerConfig {
         SamplerConfig {
             procfs: self.procfs.clone(),
             sysfs: self.sysfs.clone(),

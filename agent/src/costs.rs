@@ -20,14 +20,12 @@ pub struct CollectorCost {
 
 impl CollectorCost {
     /// Returns its cost in µs a second.
-    #[must_use]
-    pub fn second_us(&self) -> Option<f64> {
+    pub(crate) fn second_us(&self) -> Option<f64> {
         Some(self.reading_us? / seconds(self.interval_ms))
     }
 
     /// Formats the interval: `tick`, `15s`, `1m`.
-    #[must_use]
-    pub fn interval(&self) -> String {
+    pub(crate) fn interval(&self) -> String {
         match self.interval_ms {
             0 => "tick".to_owned(),
             ms if ms % 60_000 == 0 => format!("{}m", ms / 60_000),
@@ -61,8 +59,7 @@ pub fn table(sampler: &mut Sampler, choice: &CollectorChoice, now: TickTime) -> 
 
 /// Runs the sampler through a simulated hour. Returns each collector's mean cost of a reading, including
 /// discovery and the searches for what is absent.
-#[must_use]
-pub fn measure(
+pub(crate) fn measure(
     sampler: &mut Sampler,
     choice: &CollectorChoice,
     now: TickTime,

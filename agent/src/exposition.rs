@@ -8,7 +8,7 @@ use std::time::Duration;
 use strobe_wire::schema::{Column, ColumnKind, Labels, is_label_name, is_metric_name};
 
 /// The `Content-Type` of [`ExpositionWriter::text`].
-pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
+pub(crate) const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 /// Collects rows and prints them with the lines of each metric together.
 #[derive(Debug, Default)]
@@ -47,8 +47,7 @@ pub fn sample(sampler: &mut Sampler, now: TickTime, timeout: Duration) -> String
 }
 
 /// Like [`sample`], but returns the writer, so that more series can be added.
-#[must_use]
-pub fn gather(sampler: &mut Sampler, now: TickTime, timeout: Duration) -> ExpositionWriter {
+pub(crate) fn gather(sampler: &mut Sampler, now: TickTime, timeout: Duration) -> ExpositionWriter {
     let notes = sampler.family_notes();
     notes.keep();
     let mut exposition = ExpositionWriter { notes, ..ExpositionWriter::default() };
@@ -74,7 +73,7 @@ impl ExpositionWriter {
     }
 
     /// Adds a series of unknown type.
-    pub fn add_series(&mut self, name: &str, labels: &Labels, value: f64) {
+    pub(crate) fn add_series(&mut self, name: &str, labels: &Labels, value: f64) {
         self.put(name, labels, "untyped", value);
     }
 

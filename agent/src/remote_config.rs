@@ -172,7 +172,7 @@ impl RemoteConfig {
     }
 
     /// Rolls back, because the caller could not apply [`ConfigAction::Run`].
-    pub fn failed(&mut self, why: &str) {
+    pub(crate) fn failed(&mut self, why: &str) {
         self.roll_back(why.to_owned());
     }
 

@@ -41,7 +41,7 @@ use crate::config::AgentConfig;
 #[cfg(feature = "logs")]
 use crate::inputs::RowOutbox;
 #[cfg(feature = "logs")]
-use crate::logs::{LogCollector, LogHost, LogReport, LogSection, LogUplinkStatus};
+use crate::logs::{LogCollector, LogHost, LogReport, LogSection};
 use crate::machine::MachineIdentity;
 use crate::recorder::BurstTrigger;
 use crate::remote_config::{RemoteConfig, RestoredConfig};
@@ -101,13 +101,6 @@ impl Agent {
     #[must_use]
     pub fn status(&self) -> UplinkStatus {
         self.status.uplink.lock().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-
-    /// Returns the status of log delivery, or `None` if no log input is configured.
-    #[cfg(feature = "logs")]
-    #[must_use]
-    pub fn log_status(&self) -> Option<LogUplinkStatus> {
-        self.status.logs.status()
     }
 
     /// Returns whether the agent has ended. [`Self::wait`] then says why.

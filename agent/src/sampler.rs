@@ -11,7 +11,7 @@
 //! they are (a test with a counting allocator holds this). A source that cannot be read gives
 //! columns without values and `node_scrape_collector_success` 0, never a zero. A set that changes
 //! changes its section, and no other. A section of more than [`strobe_wire::limits::SECTION_COLUMNS_MAX`]
-//! columns is cut into `name`, `name.1`, …, as `layout` decides. Columns beyond those of [`PARTS_MAX`] full
+//! columns is cut into `name`, `name.1`, …, as `layout` decides. Columns beyond those of `PARTS_MAX` full
 //! parts are left out and counted in `strobe_sampler_columns_refused`.
 
 mod blocking;
@@ -42,10 +42,10 @@ use std::time::Duration;
 use strobe_wire::schema::ColumnKind;
 
 pub use crate::collectors::CATALOG;
-pub use crate::collectors::common::{Collector, PARTS_MAX};
+pub use crate::collectors::common::Collector;
 pub use crate::kernel::uname::Uname;
 pub use config::{CollectorChoice, SamplerConfig, collector};
-pub use file_list::{FileDescription, describe_files};
+pub(crate) use file_list::{FileDescription, describe_files};
 pub use row::{SectionRow, TickTime};
 pub use scores::ScoringMode;
 
@@ -133,7 +133,7 @@ impl Sampler {
 
     /// Ends the series of each section that `next`, which replaces this sampler, does not have, by handing a
     /// last row without values to `sink`.
-    pub fn end_for(&mut self, next: &Self, mut sink: impl FnMut(SectionRow<'_>)) {
+    pub(crate) fn end_for(&mut self, next: &Self, mut sink: impl FnMut(SectionRow<'_>)) {
         let names = next.section_names();
         let all = self.every_tick.sections().chain(self.slow.sections()).chain([&mut self.edge]);
 
@@ -151,7 +151,7 @@ impl Sampler {
 
     /// Returns each collector's name and the ns it has cost so far. Those that are read every tick count only
     /// the ticks that reported their cost.
-    pub fn costs_ns(&self) -> impl Iterator<Item = (&'static str, u64)> {
+    pub(crate) fn costs_ns(&self) -> impl Iterator<Item = (&'static str, u64)> {
         let statuses = self.every_tick.statuses().iter().copied().chain(self.slow.statuses());
         statuses.map(|status| (status.name, status.spent_ns))
     }
@@ -173,8 +173,7 @@ impl Sampler {
     }
 
     /// Returns what the kernel calls itself and the host.
-    #[must_use]
-    pub fn uname(&self) -> &Uname {
+    pub(crate) fn uname(&self) -> &Uname {
         self.every_tick.uname()
     }
 

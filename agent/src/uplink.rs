@@ -36,7 +36,7 @@ mod silence;
 mod spooling;
 mod status;
 
-pub use fleet::BrokerQuestion;
+pub(crate) use fleet::BrokerQuestion;
 pub use status::UplinkStatus;
 
 use batching::FrameBatches;
@@ -274,13 +274,12 @@ impl Uplink {
     }
 
     /// Returns whether more than one broker is known.
-    #[must_use]
-    pub fn has_choice(&self) -> bool {
+    pub(crate) fn has_choice(&self) -> bool {
         self.brokers.has_choice()
     }
 
     /// Notes whether datagrams have arrived. It is for turns that do not call [`Self::on_timeout`].
-    pub fn listen(&mut self, now: Instant, link: &mut QuicLink) {
+    pub(crate) fn listen(&mut self, now: Instant, link: &mut QuicLink) {
         if let Some(AwaitedReply { conn, .. }) = self.awaited() {
             self.silence.listen(now, link, conn);
         }
@@ -362,23 +361,22 @@ impl Uplink {
 
     /// Sets the host's clocks. Call it before [`Self::handle_event`] gets `Connected`: the greeting carries
     /// them, so that the broker stores rows at the right time even if the wall clock is wrong.
-    pub fn set_clocks(&mut self, now: TickTime) {
+    pub(crate) fn set_clocks(&mut self, now: TickTime) {
         self.clocks = Some(now);
     }
 
     /// Takes the renewed certificate, if one has arrived.
-    pub fn renewed(&mut self) -> Option<RenewedCertificate> {
+    pub(crate) fn renewed(&mut self) -> Option<RenewedCertificate> {
         self.renewed.take()
     }
 
     /// Returns which certificate was rejected, if that ended the last connection.
-    #[must_use]
-    pub fn distrust(&self) -> Option<DistrustReason> {
+    pub(crate) fn distrust(&self) -> Option<DistrustReason> {
         self.distrust
     }
 
     /// Closes the connection and dials the same broker at once, to present a new certificate.
-    pub fn reconnect(&mut self, now: Instant, link: &mut QuicLink, ring: &mut RingReader) {
+    pub(crate) fn reconnect(&mut self, now: Instant, link: &mut QuicLink, ring: &mut RingReader) {
         if let Some(conn) = self.conn() {
             link.close(now, conn, "certificate renewed; reconnecting");
             self.forget_connection(ring);
@@ -387,7 +385,7 @@ impl Uplink {
     }
 
     /// Takes the last failure, for the log. Logging can block, so it is left to a thread that may wait.
-    pub fn take_warning(&mut self) -> Option<String> {
+    pub(crate) fn take_warning(&mut self) -> Option<String> {
         self.complaint.take()
     }
 

@@ -12,7 +12,7 @@ use strobe_wire::ids::{BootId, HostId, SchemaId};
 use strobe_wire::schema::{Labels, Schema};
 
 /// Series of a host.
-pub const SERIES: usize = 175;
+pub(crate) const SERIES: usize = 175;
 
 /// The first row's time, ms: a window of ten minutes starts there, and an hour.
 pub const T0: i64 = 1_699_999_200_000;
@@ -154,8 +154,7 @@ impl Fleet {
     }
 
     /// When the next row is.
-    #[must_use]
-    pub fn now_ms(&self) -> i64 {
+    pub(crate) fn now_ms(&self) -> i64 {
         T0 + self.second * 1_000
     }
 

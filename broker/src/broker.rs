@@ -62,8 +62,7 @@ impl Broker {
     }
 
     /// Like [`Self::answer_http`], for an anonymous requester.
-    #[must_use]
-    pub fn respond(&self, request: &ApiRequest, caller: &CallerHandle) -> ApiResponse {
+    pub(crate) fn respond(&self, request: &ApiRequest, caller: &CallerHandle) -> ApiResponse {
         self.answer_http(request, &Requester::anonymous(), caller).response
     }
 

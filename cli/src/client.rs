@@ -3,8 +3,10 @@
 use crate::ask::{BrokerTarget, call, call_with_body, percent_encode, post_form};
 use crate::error::CliError;
 use crate::typed_values::{has_bare_term, parse_filter};
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::fmt::Display;
+use strobe_rules::labels::LabelSet;
 
 /// Whom a command asks for a list, and how it prints it.
 #[derive(Debug, clap::Args)]
@@ -48,24 +50,37 @@ impl BrokerRequest {
     }
 
     /// Returns the text to print: the JSON itself if that was asked for, or else what `format` makes of it.
-    pub(crate) fn list(
+    pub(crate) fn list<T: DeserializeOwned>(
         &self,
         args: &ListingArgs,
-        format: impl FnOnce(&Value) -> String,
+        format: impl FnOnce(&T) -> String,
     ) -> Result<String, CliError> {
-        let answer = parse_answer(&self.text(&args.to)?)?;
-        Ok(if args.json { answer.to_string() } else { format(&answer) })
+        let body = self.text(&args.to)?;
+        Ok(if args.json {
+            parse_answer::<Value>(&body)?.to_string()
+        } else {
+            format(&parse_answer(&body)?)
+        })
     }
 
-    pub(crate) fn post(&self, to: &BrokerTarget) -> Result<Value, CliError> {
+    pub(crate) fn post<T: DeserializeOwned>(&self, to: &BrokerTarget) -> Result<T, CliError> {
         parse_answer(&post_form(to, &self.path, self.params.join("&"))?)
     }
 
-    pub(crate) fn post_json(&self, to: &BrokerTarget, body: &Value) -> Result<Value, CliError> {
+    /// Posts a request whose answer says nothing but that it has succeeded.
+    pub(crate) fn send(&self, to: &BrokerTarget) -> Result<(), CliError> {
+        post_form(to, &self.path, self.params.join("&")).map(drop)
+    }
+
+    pub(crate) fn post_json<T: DeserializeOwned>(
+        &self,
+        to: &BrokerTarget,
+        body: &Value,
+    ) -> Result<T, CliError> {
         parse_answer(&call_with_body(to, "POST", &self.path, "", &body.to_string())?)
     }
 
-    pub(crate) fn get(&self, to: &BrokerTarget) -> Result<Value, CliError> {
+    pub(crate) fn get<T: DeserializeOwned>(&self, to: &BrokerTarget) -> Result<T, CliError> {
         parse_answer(&self.text(to)?)
     }
 
@@ -75,7 +90,7 @@ impl BrokerRequest {
     }
 }
 
-pub(crate) fn parse_answer(body: &str) -> Result<Value, CliError> {
+pub(crate) fn parse_answer<T: DeserializeOwned>(body: &str) -> Result<T, CliError> {
     serde_json::from_str(body).map_err(CliError::MalformedAnswer)
 }
 
@@ -117,30 +132,34 @@ pub(crate) fn cell(value: &Value) -> String {
     }
 }
 
-/// Formats a time in ms since 1970; `null` is empty.
-pub(crate) fn time_cell(time_ms: &Value) -> String {
-    time_ms.as_i64().map(strobe_broker::api::moment).unwrap_or_default()
+/// Returns the word by which the API names a variant of an enum.
+pub(crate) fn word(variant: &impl serde::Serialize) -> String {
+    cell(&serde_json::json!(variant))
+}
+
+/// Formats a time in ms since 1970, if there is one.
+pub(crate) fn time_cell(time_ms: impl Into<Option<i64>>) -> String {
+    time_ms.into().map(strobe_broker::api::moment).unwrap_or_default()
 }
 
 /// Formats labels, but for those that have columns of their own.
-pub(crate) fn labels_cell(labels: &Value, shown_elsewhere: &[&str]) -> String {
-    let labels = labels.as_object().into_iter().flatten();
-    let others = labels.filter(|(name, _)| !shown_elsewhere.contains(&name.as_str()));
-    others.map(|(name, value)| format!("{name}={}", cell(value))).collect::<Vec<_>>().join(" ")
+pub(crate) fn labels_cell(labels: &LabelSet, shown_elsewhere: &[&str]) -> String {
+    let others = labels.0.iter().filter(|(name, _)| !shown_elsewhere.contains(&name.as_str()));
+    others.map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" ")
 }
 
 /// Formats the first rows of a list of `total` entries, and says so if there are more.
-pub(crate) fn partial_table(head: &[&str], rows: &[Vec<String>], total: &Value) -> String {
+pub(crate) fn partial_table(head: &[&str], rows: &[Vec<String>], total: usize) -> String {
     let table = crate::output::table(head, rows);
-    match *total == rows.len() {
+    match total == rows.len() {
         true => table,
         false => format!("{table}\nShowing {} of {total}; use --limit to see more.", rows.len()),
     }
 }
 
 /// Returns `1 alert` or `2 alerts`.
-pub(crate) fn alert_count(count: &Value) -> String {
-    format!("{count} {}", if *count == 1 { "alert" } else { "alerts" })
+pub(crate) fn alert_count(count: usize) -> String {
+    format!("{count} {}", if count == 1 { "alert" } else { "alerts" })
 }
 
 pub(crate) const NOBODY_IS_TOLD: &str = "No routes are configured, so no notifications are sent. Run `strobe alerts add-channel`, or `strobe alerts apply alertmanager.yml`.";

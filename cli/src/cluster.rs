@@ -1,13 +1,13 @@
 //! `strobe cluster …`: forms a cluster of brokers, changes it and reports on it.
 
 use crate::ask::{BrokerTarget, call, percent_encode};
-use crate::client::{items, parse_answer};
+use crate::client::parse_answer;
 use crate::error::CliError;
 use crate::output::{print, table};
 use clap::Subcommand;
-use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use strobe_broker::answers::{ClusterProgress, ClusterStatus, ListedFinding, MemberStatus};
 use strobe_wire::foreign;
 use strobe_wire::settings::duration_ms;
 
@@ -186,7 +186,8 @@ pub(crate) fn run(args: &ClusterArgs) -> Result<ExitCode, CliError> {
                 Ok(body)
             } else {
                 let findings = call(&to, "GET", "/api/strobe/v1/cluster/doctor", "")?;
-                Ok(format_status(&body)? + &silent_members(&parse_answer(&findings)?))
+                Ok(format_status(&parse_answer(&body)?)
+                    + &silent_members(&parse_answer::<Vec<_>>(&findings)?))
             }
         }
         // The only command whose exit code depends on what a successful response says.
@@ -225,16 +226,13 @@ fn lifetime_query(lifetime: &str) -> Result<String, CliError> {
     Ok(format!("lifetime_ms={ms}"))
 }
 
-fn format_status(body: &str) -> Result<String, CliError> {
-    let status: Value = serde_json::from_str(body)?;
-    let members = status.get("members").and_then(Value::as_array);
-    let rows: Vec<Vec<String>> = members.into_iter().flatten().map(member_row).collect();
-    let id = status.get("cluster").and_then(Value::as_str).unwrap_or_default();
+fn format_status(ClusterStatus { progress, members }: &ClusterStatus) -> String {
+    let rows: Vec<Vec<String>> = members.iter().map(member_row).collect();
 
     // A broker that has left or knows no leader still answers, from its own state, which may be stale.
-    let asked = number(&status, "broker");
-    let caveat = match status.get("leader").and_then(Value::as_u64) {
-        _ if status.get("left").and_then(Value::as_bool) == Some(true) => {
+    let asked = progress.broker;
+    let caveat = match progress.leader {
+        _ if progress.left => {
             format!(
                 "Broker {asked}, which answered, is no longer a member; this status is out of date:\n"
             )
@@ -243,59 +241,46 @@ fn format_status(body: &str) -> Result<String, CliError> {
         Some(_) => String::new(),
     };
 
-    Ok(format!(
-        "cluster {id}, term {}, commit index {}\n{caveat}{}",
-        number(&status, "term"),
-        number(&status, "committed"),
-        table(&["BROKER", "ADDRESS", "STAGE", "STATE", "SHARDS", ""], &rows)
-    ))
+    let table = table(&["BROKER", "ADDRESS", "STAGE", "STATE", "SHARDS", ""], &rows);
+    let ClusterProgress { cluster, term, committed, .. } = progress;
+    format!("cluster {cluster}, term {term}, commit index {committed}\n{caveat}{table}")
 }
 
 /// Returns a line for each member that the leader hears from, but that does not answer this broker's queries.
-fn silent_members(findings: &Value) -> String {
-    let silent = items(findings).iter().filter(|finding| finding["code"] == "broker-mute");
-    silent.filter_map(|finding| Some(format!("\nWarning: {}.", finding["why"].as_str()?))).collect()
+fn silent_members(findings: &[ListedFinding]) -> String {
+    let silent = findings.iter().filter(|finding| finding.code == "broker-mute");
+    silent.map(|finding| format!("\nWarning: {}.", finding.why)).collect()
 }
 
-fn member_row(member: &Value) -> Vec<String> {
-    let text = |key: &str| member.get(key).and_then(Value::as_str).unwrap_or_default();
-    let is = |key: &str| member.get(key).and_then(Value::as_bool).unwrap_or_default();
-    let notes = [(is("leader"), "leader"), (is("me"), "this broker")];
+fn member_row(member: &MemberStatus) -> Vec<String> {
+    let notes = [(member.leader, "leader"), (member.me, "this broker")];
     let notes: Vec<&str> = notes.iter().filter(|(on, _)| *on).map(|(_, word)| *word).collect();
 
     vec![
-        number(member, "id"),
-        text("address").to_owned(),
-        text("stage").to_owned(),
-        if is("down") { "down" } else { "up" }.to_owned(),
-        number(member, "shards"),
+        member.id.to_string(),
+        member.address.clone(),
+        member.stage.to_string(),
+        if member.down { "down" } else { "up" }.to_owned(),
+        member.shards.to_string(),
         notes.join(", "),
     ]
 }
 
-fn number(value: &Value, key: &str) -> String {
-    value.get(key).and_then(Value::as_u64).map_or_else(|| "-".to_owned(), |n| n.to_string())
-}
-
 /// Prints the findings of `strobe cluster doctor`.
 fn doctor(body: &str) -> Result<ExitCode, CliError> {
-    let found: Vec<Value> = serde_json::from_str(body)?;
-    let text = |finding: &Value, key: &str| {
-        finding.get(key).and_then(Value::as_str).unwrap_or_default().to_owned()
-    };
+    let found: Vec<ListedFinding> = parse_answer(body)?;
     if found.is_empty() {
         print("No problems found.");
         return Ok(ExitCode::SUCCESS);
     }
 
-    let line = |f: &Value| {
-        let why = text(f, "why");
-        format!("{}: {} ({})", text(f, "kind"), foreign::line(&why), text(f, "runbook"))
+    let line = |ListedFinding { kind, why, runbook, .. }: &ListedFinding| {
+        format!("{kind}: {} ({runbook})", foreign::line(why))
     };
     let lines = found.iter().map(line);
     print(&lines.collect::<Vec<_>>().join("\n"));
 
     // Milder findings are printed, but do not fail the command.
-    let is_bad = found.iter().any(|finding| text(finding, "kind") == "bad");
+    let is_bad = found.iter().any(|finding| finding.kind == "bad");
     Ok(if is_bad { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }

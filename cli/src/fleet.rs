@@ -2,15 +2,18 @@
 //! broker.
 
 use crate::ask::{self, LocalBroker, percent_encode};
+use crate::client::parse_answer;
 use crate::config_edit;
 use crate::error::CliError;
 use crate::output::{self, table};
 use crate::settings::check_fleet;
 use clap::Subcommand;
-use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
+use strobe_broker::answers::{
+    BrokerRollout, ListedVersion, PublishedVersion, RolloutStatus, RunningSetting,
+};
 use strobe_log_pipeline::PipelineSet;
 use strobe_wire::fleet_config::FleetConfig;
 use strobe_wire::utc::moment;
@@ -186,29 +189,25 @@ pub(crate) fn config(command: &FleetConfigCommand) -> Result<ExitCode, CliError>
             to.call_with_body("POST", &path("try"), "", &text)?
         }
         FleetConfigCommand::History { to, json: true } => call(to, "history", "")?,
-        FleetConfigCommand::History { to, json: false } => {
-            format_history(&parse_json(&call(to, "history", "")?)?)
-        }
+        FleetConfigCommand::History { to, json: false } => format_history(&versions(to, "")?),
         FleetConfigCommand::Running { to, json: true } => call(to, "running", "")?,
         FleetConfigCommand::Running { to, json: false } => {
-            format_running(&parse_json(&call(to, "running", "")?)?)
+            format_running(&parse_answer::<Vec<_>>(&call(to, "running", "")?)?)
         }
         FleetConfigCommand::Status { to, json: true } => call(to, "status", "")?,
         FleetConfigCommand::Status { to, json: false } => {
-            format_status(&parse_json(&call(to, "status", "")?)?)
+            format_status(&parse_answer(&call(to, "status", "")?)?)
         }
         FleetConfigCommand::Rollback { to, number: of, reason } => {
             let reason = reason
                 .as_deref()
                 .map_or(String::new(), |r| format!("reason={}", percent_encode(r)));
             // A rollback is urgent, and goes ahead without a preview.
-            let preview = rollback_preview(to, *of).unwrap_or_default();
-            if preview.contains("a retention becomes shorter") {
+            if let Ok(Some(preview)) = retention_preview(to, *of) {
                 output::print(&preview);
             }
             let response = to.call("POST", &path("rollback"), &(number("number", of) + &reason))?;
-            let made =
-                parse_json(&response)?.get("number").and_then(Value::as_u64).unwrap_or_default();
+            let made = parse_answer::<PublishedVersion>(&response)?.number;
             format!("Version {made} is active.")
         }
         FleetConfigCommand::Apply { to, file, reason, base, rollout } => {
@@ -220,13 +219,25 @@ pub(crate) fn config(command: &FleetConfigCommand) -> Result<ExitCode, CliError>
     Ok(ExitCode::SUCCESS)
 }
 
-/// Returns what going back to a version would do; by default to the one before the active one.
-fn rollback_preview(to: &LocalBroker, number: Option<u64>) -> Result<String, CliError> {
-    let versions = parse_json(&call(to, "history", "")?)?;
-    let replaced = versions.as_array().into_iter().flatten().filter(|it| it["stage"] == "replaced");
-    let previous = replaced.filter_map(|version| version["number"].as_u64()).max();
+/// Returns what going back to a version would do, if it has another retention. The default is the one before the active one.
+fn retention_preview(to: &LocalBroker, number: Option<u64>) -> Result<Option<String>, CliError> {
+    let replaced = versions(to, "")?.into_iter().filter(|version| version.stage == "replaced");
+    let previous = replaced.map(|version| version.number).max();
     let text = call(to, "show", &format!("number={}", number.or(previous).unwrap_or(0)))?;
-    to.call_with_body("POST", &path("try"), "", &text)
+
+    let retentions = |text: &str| {
+        let mut values = FleetConfig::read(text).unwrap_or_default().of_brokers();
+        values.retain(|(key, _)| key.contains("retention"));
+        values
+    };
+    if retentions(&text) == retentions(&call(to, "show", "")?) {
+        return Ok(None);
+    }
+    to.call_with_body("POST", &path("try"), "", &text).map(Some)
+}
+
+fn versions(to: &LocalBroker, query: &str) -> Result<Vec<ListedVersion>, CliError> {
+    parse_answer(&call(to, "history", query)?)
 }
 
 /// Sets or removes a key of the active version.
@@ -234,9 +245,8 @@ fn change_key(change: &KeyChangeArgs, value: Option<&str>) -> Result<ExitCode, C
     let KeyChangeArgs { to, key, reason, rollout } = change;
 
     // The new version names this one as its base, so it cannot undo a change that is made meanwhile.
-    let versions = parse_json(&call(to, "history", "agreed=1")?)?;
-    let active = versions.as_array().into_iter().flatten().find(|it| it["stage"] == "in force");
-    let base = active.and_then(|version| version["number"].as_u64()).unwrap_or(0);
+    let active = versions(to, "agreed=1")?.into_iter().find(|version| version.stage == "in force");
+    let base = active.map_or(0, |version| version.number);
     let before = call(to, "show", &format!("number={base}"))?;
 
     let (text, verb) = match value {
@@ -278,18 +288,15 @@ fn apply(
         query += "&now=1";
     }
 
-    let response = parse_json(&to.call_with_body("POST", &path("apply"), &query, text)?)?;
-    let number = response
-        .get("number")
-        .and_then(Value::as_u64)
-        .ok_or(CliError::AnswerLacks("version number"))?;
-    let Some(canary) = response.get("canary").and_then(Value::as_str) else {
+    let PublishedVersion { number, canary } =
+        parse_answer(&to.call_with_body("POST", &path("apply"), &query, text)?)?;
+    let Some(canary) = canary else {
         // Without a canary there is no trial to wait for.
         output::print(&format!("Version {number} is active."));
         return Ok(ExitCode::SUCCESS);
     };
 
-    output::print(&format!("Version {number} is on trial on {}.", foreign::line(canary)));
+    output::print(&format!("Version {number} is on trial on {}.", foreign::line(&canary)));
     if *no_wait {
         return Ok(ExitCode::SUCCESS);
     }
@@ -302,7 +309,7 @@ fn wait_for_trial(to: &LocalBroker, number: u64) -> Result<ExitCode, CliError> {
     let mut failures = 0;
     loop {
         std::thread::sleep(POLL_INTERVAL);
-        let all = match call(to, "history", "").and_then(|text| parse_json(&text)) {
+        let all = match versions(to, "") {
             Ok(all) => all,
             // The trial survives a restart of the broker, so keep asking for a while.
             Err(_) if failures < FAILURES_MAX => {
@@ -312,22 +319,19 @@ fn wait_for_trial(to: &LocalBroker, number: u64) -> Result<ExitCode, CliError> {
             Err(why) => return Err(why),
         };
 
-        let versions = all.as_array().into_iter().flatten();
-        let mut matching =
-            versions.filter(|v| v.get("number").and_then(Value::as_u64) == Some(number));
-        let version = matching
-            .next()
+        let version = all
+            .iter()
+            .find(|version| version.number == number)
             .ok_or_else(|| CliError::usage(format!("version {number} no longer exists")))?;
-        let text =
-            |key: &str| foreign::line(version.get(key).and_then(Value::as_str).unwrap_or_default());
-        match &*text("stage") {
+        let told = foreign::line(&version.told);
+        match &*version.stage {
             "on trial" => {}
             "taken back" => {
-                output::complain(&format!("version {number} was rolled back: {}", text("told")));
+                output::complain(&format!("version {number} was rolled back: {told}"));
                 return Ok(ExitCode::FAILURE);
             }
             _ => {
-                output::print(&format!("Version {number} is active: {}.", text("told")));
+                output::print(&format!("Version {number} is active: {told}."));
                 return Ok(ExitCode::SUCCESS);
             }
         }
@@ -350,8 +354,8 @@ fn check_text(text: &str) -> Result<(), CliError> {
     Ok(())
 }
 
-fn format_history(all: &Value) -> String {
-    let rows: Vec<Vec<String>> = all.as_array().into_iter().flatten().map(version_row).collect();
+fn format_history(all: &[ListedVersion]) -> String {
+    let rows: Vec<Vec<String>> = all.iter().map(version_row).collect();
 
     if rows.is_empty() {
         return "No versions yet: every host uses its local configuration.".to_owned();
@@ -359,74 +363,49 @@ fn format_history(all: &Value) -> String {
     table(&["VERSION", "CREATED", "BY", "LINES", "REASON", "STATE"], &rows)
 }
 
-fn version_row(version: &Value) -> Vec<String> {
-    let text = |key: &str| version.get(key).and_then(Value::as_str).unwrap_or_default().to_owned();
-    let number = |key: &str| version.get(key).and_then(Value::as_i64).unwrap_or_default();
-
+fn version_row(version: &ListedVersion) -> Vec<String> {
     // The API's `told` is the outcome of the version's trial, in words.
-    let outcome = text("told");
-    let stage =
-        if outcome.is_empty() { text("stage") } else { format!("{}: {outcome}", text("stage")) };
+    let ListedVersion { stage, told, added, removed, .. } = version;
     vec![
-        number("number").to_string(),
-        moment(number("at_ms")),
-        text("author"),
-        format!("+{} -{}", number("added"), number("removed")),
-        text("reason"),
-        stage,
+        version.number.to_string(),
+        moment(version.at_ms),
+        version.author.clone(),
+        format!("+{added} -{removed}"),
+        version.reason.clone(),
+        if told.is_empty() { stage.to_string() } else { format!("{stage}: {told}") },
     ]
 }
 
-fn format_running(all: &Value) -> String {
-    let keys = all.as_array().into_iter().flatten();
-    let rows: Vec<Vec<String>> = keys
-        .map(|key| {
-            let text = |name: &str| key.get(name).and_then(Value::as_str).unwrap_or_default();
-            ["key", "value", "from"].map(|name| text(name).to_owned()).to_vec()
-        })
-        .collect();
+fn format_running(all: &[RunningSetting]) -> String {
+    let row = |setting: &RunningSetting| {
+        vec![setting.key.to_string(), setting.value.clone(), setting.from.clone()]
+    };
+    let rows: Vec<_> = all.iter().map(row).collect();
     table(&["KEY", "VALUE", "FROM"], &rows)
 }
 
-fn format_status(response: &Value) -> String {
-    let number = |of: &Value, key: &str| of.get(key).and_then(Value::as_u64).unwrap_or_default();
-    let list = |key: &str| response.get(key).and_then(Value::as_array).cloned().unwrap_or_default();
-    let text =
-        |of: &Value, key: &str| of.get(key).and_then(Value::as_str).unwrap_or_default().to_owned();
-
-    let mut out = match number(response, "in_force") {
+fn format_status(status: &RolloutStatus) -> String {
+    let mut out = match status.in_force {
         0 => "No version is active: every host uses its local configuration.\n".to_owned(),
         version => format!("Version {version} is active.\n"),
     };
-    if let Some(trial) = response.get("trial").filter(|trial| trial.is_object()) {
-        out += &format!(
-            "Version {} is on trial on {}.\n",
-            number(trial, "number"),
-            foreign::line(&text(trial, "canary"))
-        );
+    if let Some(PublishedVersion { number, canary }) = &status.trial {
+        let canary = foreign::line(canary.as_deref().unwrap_or_default());
+        out += &format!("Version {number} is on trial on {canary}.\n");
     }
-    if let Some(last) = response.get("last").filter(|last| text(last, "stage") == "taken back") {
-        let (number, told) = (number(last, "number"), text(last, "told"));
-        out += &format!("Version {number} was rolled back: {}\n", foreign::line(&told));
+    if let Some(last) = status.last.as_ref().filter(|last| last.stage == "taken back") {
+        out += &format!("Version {} was rolled back: {}\n", last.number, foreign::line(&last.told));
     }
 
-    let mut rows: Vec<Vec<String>> = list("brokers")
-        .iter()
-        .map(|broker| {
-            let name = format!("broker:{}", number(broker, "id"));
-            vec![
-                name,
-                number(broker, "version").to_string(),
-                text(broker, "locked"),
-                text(broker, "why"),
-            ]
-        })
-        .collect();
-    rows.extend(list("hosts").iter().map(|host| {
-        let of = host.get("configuration").cloned().unwrap_or_default();
-        let runs = crate::host_table::configuration(Some(&of));
-        vec![text(host, "instance"), runs, text(&of, "locked"), text(&of, "why")]
-    }));
+    let mut rows = Vec::new();
+    for BrokerRollout { id, version, locked, why, .. } in &status.brokers {
+        rows.push(vec![format!("broker:{id}"), version.to_string(), locked.clone(), why.clone()]);
+    }
+    for host in &status.hosts {
+        let runs = crate::host_table::configuration(host.configuration.as_ref());
+        let running = host.configuration.clone().map(|status| status.running).unwrap_or_default();
+        rows.push(vec![host.instance.clone(), runs, running.locked, running.why]);
+    }
     out + &table(&["WHO", "RUNS", "LOCKED", "WHY NOT"], &rows)
 }
 
@@ -436,10 +415,6 @@ fn call(to: &LocalBroker, what: &str, query: &str) -> Result<String, CliError> {
 
 fn path(what: &str) -> String {
     format!("/api/strobe/v1/config/{what}")
-}
-
-fn parse_json(text: &str) -> Result<Value, CliError> {
-    serde_json::from_str(text).map_err(CliError::MalformedAnswer)
 }
 
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
@@ -452,10 +427,10 @@ mod tests {
     #[test]
     fn versions_are_a_table() {
         let all = serde_json::json!([{
-            "number": 2, "at_ms": 0, "author": "ann (uid 0)", "reason": "why", "stage": "taken back",
-            "told": "it fell", "added": 1, "removed": 0,
+                    "number": 2, "at_ms": 0, "author": "ann (uid 0)", "reason": "why", "stage": "taken back",
+                    "told": "it fell", "added": 1, "removed": 0, "canary": "", "diff": "",
         }]);
-        let text = format_history(&all);
+        let text = format_history(&serde_json::from_value::<Vec<_>>(all).unwrap());
         assert!(text.contains("taken back: it fell") && text.contains("+1 -0"), "{text}");
     }
 

@@ -1,10 +1,10 @@
 //! Formats the broker's list of hosts as the rows of a table.
 
-use serde_json::Value;
 use std::time::{SystemTime, UNIX_EPOCH};
+use strobe_broker::answers::{AgentDetails, CheckState, HostConfigStatus, ListedMachine};
 
 /// Formats the rows of `strobe hosts`.
-pub(crate) fn host_rows(hosts: &[Value]) -> Vec<Vec<String>> {
+pub(crate) fn host_rows(hosts: &[ListedMachine]) -> Vec<Vec<String>> {
     let now_s = now_s();
     hosts.iter().map(|host| row(host, now_s)).collect()
 }
@@ -25,16 +25,15 @@ pub(crate) const HOSTS_HEAD: [&str; 11] = [
 ];
 
 /// Summarises a host's checks, as in `2 up, tcp:22 down`.
-fn checks(host: &Value) -> String {
-    let all = host.get("checks").and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
-    let in_state = |state: &'static str| {
-        all.iter().filter(move |one| one.get("state").and_then(Value::as_str) == Some(state))
-    };
+fn checks(host: &ListedMachine) -> String {
+    let in_state = |state| host.checks.iter().flatten().filter(move |check| check.state == state);
 
     // Checks that are down are named. The others are only counted.
-    let down = in_state("down").filter_map(|one| one.get("check").and_then(Value::as_str));
-    let down: Vec<String> = down.map(|check| format!("{check} down")).collect();
-    let counted = [(in_state("up").count(), "up"), (in_state("failing").count(), "failing")];
+    let down = in_state(CheckState::Down).map(|status| format!("{} down", status.check));
+    let counted = [
+        (in_state(CheckState::Up).count(), "up"),
+        (in_state(CheckState::Failing).count(), "failing"),
+    ];
     let counted = counted.iter().filter(|(count, _)| 0 < *count);
 
     let parts = counted.map(|(count, word)| format!("{count} {word}")).chain(down);
@@ -43,33 +42,24 @@ fn checks(host: &Value) -> String {
 }
 
 /// Says which version of the fleet's configuration a host runs, and whether it should run another.
-pub(crate) fn configuration(status: Option<&Value>) -> String {
-    let Some(status) = status.filter(|status| status.is_object()) else { return "-".to_owned() };
-    if status.get("managed").and_then(Value::as_bool) != Some(true) {
-        return "unmanaged".to_owned();
-    }
-
-    let number = |key: &str| status.get(key).and_then(Value::as_u64).unwrap_or_default();
-    let version = number("version");
-    match (status.get("lags").and_then(Value::as_bool), number("refused")) {
+pub(crate) fn configuration(status: Option<&HostConfigStatus>) -> String {
+    let Some(HostConfigStatus { running, wanted, lags }) = status else { return "-".to_owned() };
+    let version = running.version;
+    match wanted.filter(|_| *lags) {
         // The refusal of some earlier version does not explain why the host lags now.
-        (Some(true), refused) if refused == number("wanted") => {
-            format!("{version} (refuses {refused})")
-        }
-        (Some(true), _) => format!("{version} (lags {})", number("wanted")),
-        _ if status.get("proven").and_then(Value::as_bool) == Some(false) => {
-            format!("{version} (trying)")
-        }
-        _ => version.to_string(),
+        Some(wanted) if running.refused == wanted => format!("{version} (refuses {wanted})"),
+        Some(wanted) => format!("{version} (lags {wanted})"),
+        None if !running.proven => format!("{version} (trying)"),
+        None => version.to_string(),
     }
 }
 
 /// Says how long a host's certificate is still valid.
-fn certificate(host: &Value, now_s: u64) -> String {
-    if host.get("revoked").and_then(Value::as_bool) == Some(true) {
+fn certificate(agent: Option<&AgentDetails>, now_s: u64) -> String {
+    if agent.is_some_and(|agent| agent.revoked) {
         return "revoked".to_owned();
     }
-    let Some(end_s) = host.get("certificate_expires_s").and_then(Value::as_u64) else {
+    let Some(end_s) = agent.and_then(|agent| agent.certificate_expires_s) else {
         return "-".to_owned();
     };
 
@@ -87,57 +77,53 @@ fn now_s() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs()
 }
 
-fn row(host: &Value, now_s: u64) -> Vec<String> {
-    let text = |key: &str| host.get(key).and_then(Value::as_str).unwrap_or_default().to_owned();
-    let labels = host.get("labels").and_then(Value::as_object).map(|labels| {
-        let pair = |(k, v): (&String, &Value)| format!("{k}={}", v.as_str().unwrap_or_default());
-        labels.iter().map(pair).collect::<Vec<_>>().join(",")
-    });
-    let tags = host
-        .get("tags")
-        .and_then(Value::as_array)
-        .map(|tags| tags.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(","));
-
+fn row(host: &ListedMachine, now_s: u64) -> Vec<String> {
+    let (agent, target) = (host.agent.as_ref(), host.target.as_ref());
+    let labels = agent.iter().flat_map(|agent| &agent.labels);
     vec![
-        text("instance"),
+        host.instance.clone(),
         // The API calls it `fresh`, and the dashboard "Up".
-        text("state").replace("fresh", "up"),
+        host.state.replace("fresh", "up"),
         checks(host),
-        text("group"),
-        tags.unwrap_or_default(),
-        text("version"),
-        text("kernel"),
-        configuration(host.get("configuration")),
-        certificate(host, now_s),
-        labels.unwrap_or_default(),
-        text("id"),
+        target.map(|target| target.group.clone()).unwrap_or_default(),
+        target.map(|target| target.tags.join(",")).unwrap_or_default(),
+        agent.map(|agent| agent.version.clone()).unwrap_or_default(),
+        agent.map(|agent| agent.kernel.clone()).unwrap_or_default(),
+        configuration(agent.and_then(|agent| agent.configuration.as_ref())),
+        certificate(agent, now_s),
+        Vec::from_iter(labels.map(|(name, value)| format!("{name}={value}"))).join(","),
+        host.id.clone().unwrap_or_default(),
     ]
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use strobe_broker::remote_config::RunningConfig;
 
     #[test]
     fn a_host_is_a_row() {
         let mut host = serde_json::json!({
             "id": "07", "instance": "web1", "state": "late", "version": "0.1.0", "kernel": "6.18",
             "labels": {"site": "berlin"}, "certificate_expires_s": 2_600_000, "group": "web",
-            "tags": ["eu", "new"], "checks": [
+            "job": "node", "interval_ms": 1000, "last_seen_ms": 0, "revoked": false, "events": [],
+            "source": "", "address": "", "note": "", "link": "", "tags": ["eu", "new"], "checks": [
                 { "check": "tcp:22", "state": "down" }, { "check": "tcp:80", "state": "up" }],
         });
-        let printed = |host: &Value, now_s: u64| row(host, now_s).join("|");
+        let printed = |host: &serde_json::Value, now_s: u64| {
+            row(&serde_json::from_value(host.clone()).unwrap(), now_s).join("|")
+        };
         assert_eq!(
             printed(&host, 0),
             "web1|late|1 up, tcp:22 down|web|eu,new|0.1.0|6.18|-|30d|site=berlin|07"
         );
-        let mut of = serde_json::json!({"managed": true, "version": 3, "proven": true});
-        assert_eq!(configuration(Some(&of)), "3");
-        (of["wanted"], of["lags"]) = (4.into(), true.into());
-        assert_eq!(configuration(Some(&of)), "3 (lags 4)");
-        of["refused"] = 4.into();
-        assert_eq!(configuration(Some(&of)), "3 (refuses 4)");
-        assert_eq!(configuration(Some(&serde_json::json!({"managed": false}))), "unmanaged");
+        let running = RunningConfig { version: 3, proven: true, ..RunningConfig::default() };
+        let mut status = HostConfigStatus { running, wanted: None, lags: false };
+        assert_eq!(configuration(Some(&status)), "3");
+        (status.wanted, status.lags) = (Some(4), true);
+        assert_eq!(configuration(Some(&status)), "3 (lags 4)");
+        status.running.refused = 4;
+        assert_eq!(configuration(Some(&status)), "3 (refuses 4)");
         assert!(
             printed(&host, 2_599_000).contains("|17min|")
                 && printed(&host, 1 << 40).contains("expired")

@@ -1,14 +1,15 @@
 //! `strobe hosts`: lists the known machines, and adds, removes, finds and revokes them.
 
 use crate::ask::{self, BrokerTarget, LocalBroker, call, percent_encode};
+use crate::client::BrokerRequest;
 use crate::error::CliError;
 use crate::host_table::{HOSTS_HEAD, host_rows};
 use crate::output::{print, table};
 use crate::rules::set_always_on;
 use clap::Subcommand;
-use serde_json::Value;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
+use strobe_broker::answers::{BrokerOverview, ListedMachine, MemberOverview};
 use strobe_discovery::scan::{ScanPlan, scan};
 use strobe_wire::foreign;
 
@@ -199,10 +200,10 @@ pub(crate) fn run(hosts: &HostsArgs) -> Result<String, CliError> {
 
 fn list(hosts: &HostsArgs) -> Result<String, CliError> {
     let body = call(&hosts.to, "GET", "/api/strobe/v1/hosts", "")?;
-    let all: Vec<Value> = serde_json::from_str(&body)?;
-    let all: Vec<Value> = all.into_iter().filter(|host| matches_filter(host, hosts)).collect();
+    let mut all: Vec<ListedMachine> = serde_json::from_str(&body)?;
+    all.retain(|host| matches_filter(host, hosts));
     if hosts.json {
-        return Ok(Value::Array(all).to_string());
+        return Ok(serde_json::json!(all).to_string());
     }
 
     let listing = match (all.is_empty(), &hosts.group, hosts.tags.is_empty()) {
@@ -211,19 +212,19 @@ fn list(hosts: &HostsArgs) -> Result<String, CliError> {
         _ => table(&HOSTS_HEAD, &host_rows(&all)),
     };
 
-    // Whoever may list hosts may ask this too. An older broker lacks the route, so a failure is ignored.
-    let cluster = call(&hosts.to, "GET", "/api/strobe/v1/cluster", "").unwrap_or_default();
-    let cluster: Value = serde_json::from_str(&cluster).unwrap_or_default();
-    Ok([listing].into_iter().chain(silent_broker_warnings(&cluster)).collect::<Vec<_>>().join("\n"))
+    let warnings = match BrokerRequest::to("cluster").get(&hosts.to) {
+        Ok(BrokerOverview::Cluster(cluster)) => silent_broker_warnings(&cluster.members),
+        // The list is of use without them, as to somebody with a label scope.
+        Ok(BrokerOverview::Single(_)) | Err(_) => Vec::new(),
+    };
+    Ok([vec![listing], warnings].concat().join("\n"))
 }
 
 /// Warns of each broker that does not answer: hosts that only it has heard of are missing from the list.
-fn silent_broker_warnings(cluster: &Value) -> Vec<String> {
-    let members = cluster.get("members").and_then(Value::as_array);
-    let silent = members.into_iter().flatten().filter(|member| member["vitals"].is_null());
-    let warning = |member: &Value| {
-        let address = foreign::line(member["address"].as_str().unwrap_or_default());
-        let id = &member["id"];
+fn silent_broker_warnings(members: &[MemberOverview]) -> Vec<String> {
+    let silent = members.iter().filter(|member| member.vitals.is_none());
+    let warning = |member: &MemberOverview| {
+        let (id, address) = (member.status.id, foreign::line(&member.status.address));
         format!(
             "Broker {id} ({address}) is not responding: its hosts are shown as last reported, and some \
              may be missing."
@@ -232,10 +233,9 @@ fn silent_broker_warnings(cluster: &Value) -> Vec<String> {
     silent.map(warning).collect()
 }
 
-fn matches_filter(host: &Value, hosts: &HostsArgs) -> bool {
-    let group = host.get("group").and_then(Value::as_str).unwrap_or_default();
-    let tags = host.get("tags").and_then(Value::as_array);
-    let has = |tag: &String| tags.is_some_and(|tags| tags.iter().any(|one| one == tag.as_str()));
+fn matches_filter(host: &ListedMachine, hosts: &HostsArgs) -> bool {
+    let group = host.target.as_ref().map_or("", |target| &target.group);
+    let has = |tag: &String| host.target.as_ref().is_some_and(|target| target.tags.contains(tag));
     hosts.group.as_deref().is_none_or(|wanted| wanted == group) && hosts.tags.iter().all(has)
 }
 
@@ -302,21 +302,29 @@ mod tests {
 
     #[test]
     fn a_silent_broker_is_told() {
-        let cluster = serde_json::json!({ "members": [
-            { "id": 1, "address": "a:1", "vitals": { "sessions": 3 } },
-            { "id": 2, "address": "b:1", "vitals": null },
-        ] });
-        let told = silent_broker_warnings(&cluster);
+        let member = |id: u64, address: &str, vitals| {
+            serde_json::json!({
+                "id": id, "address": address, "stage": "voter", "down": false, "shards": 0, "leader": false, "me": false,
+                "vitals": vitals, "hosts": { "fresh": 0, "late": 0, "lost": 0, "names": [] },
+            })
+        };
+        let members =
+            [member(1, "a:1", Some(serde_json::json!({ "sessions": 3 }))), member(2, "b:1", None)];
+        let told =
+            silent_broker_warnings(&members.map(|member| serde_json::from_value(member).unwrap()));
         assert!(
             told.len() == 1 && told[0].starts_with("Broker 2 (b:1) is not responding"),
             "{told:?}"
         );
-        assert!(silent_broker_warnings(&Value::Null).is_empty());
     }
 
     #[test]
     fn hosts_are_told_by_group_and_tags() {
-        let host = serde_json::json!({ "group": "web", "tags": ["eu", "new"] });
+        let host = serde_json::json!({
+            "instance": "a", "state": "known", "source": "", "address": "", "note": "", "link": "",
+            "group": "web", "tags": ["eu", "new"],
+        });
+        let host = serde_json::from_value(host).unwrap();
         let asked = |line: &str| {
             let words = ["hosts"].into_iter().chain(line.split(' '));
             Program::try_parse_from(words).unwrap().hosts

@@ -1,12 +1,16 @@
 //! `strobe status`: whether Strobe runs, what is arriving, and what is wrong.
 
 use crate::ask::{BrokerTarget, call, percent_encode};
-use crate::client::{cell, items};
+use crate::client::{BrokerRequest, cell, items};
 use crate::error::CliError;
 use crate::output::print;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::process::ExitCode;
+use strobe_broker::answers::{
+    AlertPage, BrokerOverview, ClusterOverview, HostSummary, ListedFinding, ListedPool,
+    MemberOverview, RawSampleReach, SavedTimes, SingleBrokerOverview, SingleMember, TargetList,
+};
 use strobe_broker::api::moment;
 
 struct StatusSurvey<'a> {
@@ -14,29 +18,77 @@ struct StatusSurvey<'a> {
     problems: BTreeSet<String>,
 }
 
+/// What a cluster and a single broker both report.
+struct ClusterSummary {
+    now_ms: i64,
+    brokers: Vec<BrokerSummary>,
+    findings: Vec<ListedFinding>,
+}
+
+struct BrokerSummary {
+    address: String,
+    is_responding: bool,
+    is_down: bool,
+    hosts: HostSummary,
+    raw_samples: Option<RawSampleReach>,
+    saved: SavedTimes,
+}
+
+impl ClusterSummary {
+    fn of(overview: BrokerOverview) -> Self {
+        match overview {
+            BrokerOverview::Cluster(ClusterOverview { now_ms, members, findings, .. }) => {
+                let summary = |MemberOverview {
+                                   status, vitals, hosts, raw_samples, saved, ..
+                               }| BrokerSummary {
+                    address: status.address,
+                    is_responding: vitals.is_some(),
+                    is_down: status.down,
+                    hosts,
+                    raw_samples,
+                    saved,
+                };
+                Self { now_ms, brokers: members.into_iter().map(summary).collect(), findings }
+            }
+            BrokerOverview::Single(SingleBrokerOverview { now_ms, members, findings, .. }) => {
+                let summary =
+                    |SingleMember { address, hosts, raw_samples, saved, .. }| BrokerSummary {
+                        address,
+                        is_responding: true,
+                        is_down: false,
+                        hosts,
+                        raw_samples,
+                        saved,
+                    };
+                Self { now_ms, brokers: members.into_iter().map(summary).collect(), findings }
+            }
+        }
+    }
+}
+
 pub(crate) fn run(to: &BrokerTarget) -> Result<ExitCode, CliError> {
     let mut survey = StatusSurvey { to, problems: BTreeSet::new() };
-    let cluster = survey.get("/api/strobe/v1/cluster", "")?;
-    let members = || items(&cluster["members"]).iter();
-    let running = members().filter(|member| member["vitals"].is_object()).count();
-    print(&format!("Brokers  {running} of {} responding", members().count()));
+    let ClusterSummary { now_ms, brokers, findings } =
+        ClusterSummary::of(BrokerRequest::to("cluster").get(to)?);
 
-    for member in members().filter(|member| !member["vitals"].is_object() && member["down"] != true)
-    {
-        survey
-            .problems
-            .insert(format!("the broker at {} does not respond", cell(&member["address"])));
+    let running = brokers.iter().filter(|broker| broker.is_responding).count();
+    print(&format!("Brokers  {running} of {} responding", brokers.len()));
+    for broker in brokers.iter().filter(|broker| !broker.is_responding && !broker.is_down) {
+        survey.problems.insert(format!("the broker at {} does not respond", broker.address));
     }
 
-    let [fresh, late, lost] = ["fresh", "late", "lost"]
-        .map(|state| members().filter_map(|member| member["hosts"][state].as_u64()).sum::<u64>());
+    let total = |count: fn(&HostSummary) -> u64| {
+        brokers.iter().map(|broker| count(&broker.hosts)).sum::<u64>()
+    };
+    let [fresh, late, lost] =
+        [total(|hosts| hosts.fresh), total(|hosts| hosts.late), total(|hosts| hosts.lost)];
     print(&format!("Hosts    {fresh} sending, {late} late, {lost} lost"));
     if lost > 0 {
         survey.problems.insert(format!("lost hosts: {lost}; see `strobe hosts`"));
     }
 
-    raw_samples(&cluster).inspect(|text| print(&format!("History  {text}")));
-    last_saved(&cluster).inspect(|text| print(&format!("Saved    {text}")));
+    raw_samples(&brokers, now_ms).inspect(|text| print(&format!("History  {text}")));
+    last_saved(&brokers, now_ms).inspect(|text| print(&format!("Saved    {text}")));
     survey.targets().inspect(|text| print(&format!("Targets  {text}")));
 
     survey.check_agents();
@@ -46,15 +98,15 @@ pub(crate) fn run(to: &BrokerTarget) -> Result<ExitCode, CliError> {
         print(&format!("{title:8} {}", part.as_deref().unwrap_or("unknown")));
         survey.problems.extend(part.err().map(|why| why.to_string()));
     }
-    for finding in items(&cluster["findings"]) {
+    for finding in findings {
         // The list of targets has these too.
-        if finding["code"] == "discovery-failing" {
+        if finding.code == "discovery-failing" {
             continue;
         }
-        if finding["kind"] == "bad" {
-            survey.problems.insert(cell(&finding["why"]));
+        if finding.kind == "bad" {
+            survey.problems.insert(finding.why);
         } else {
-            print(&format!("Note     {}", cell(&finding["why"])));
+            print(&format!("Note     {}", finding.why));
         }
     }
 
@@ -69,31 +121,24 @@ pub(crate) fn run(to: &BrokerTarget) -> Result<ExitCode, CliError> {
 }
 
 /// Says how far back queries are exact. Returns `None` until a broker has sealed samples.
-fn raw_samples(cluster: &Value) -> Option<String> {
-    let reaches = || items(&cluster["members"]).iter().map(|member| &member["raw_samples"]);
-    let expired = reaches().filter(|reach| reach["has_expired"] == true);
+fn raw_samples(brokers: &[BrokerSummary], now_ms: i64) -> Option<String> {
+    let reaches = || brokers.iter().filter_map(|broker| broker.raw_samples);
+    let expired = reaches().filter(|reach| reach.has_expired);
 
     // A query reads raw samples only where every broker has them.
-    let (from_ms, before) = match expired.filter_map(|reach| reach["from_ms"].as_i64()).max() {
+    let (from_ms, before) = match expired.map(|reach| reach.from_ms).max() {
         Some(from_ms) => (from_ms, "rollups before"),
-        None => {
-            (reaches().filter_map(|reach| reach["from_ms"].as_i64()).min()?, "none have expired")
-        }
+        None => (reaches().map(|reach| reach.from_ms).min()?, "none have expired"),
     };
-    let days = cluster["now_ms"].as_i64()?.saturating_sub(from_ms).max(0) as f64 / DAY_MS;
+    let days = now_ms.saturating_sub(from_ms).max(0) as f64 / DAY_MS;
     Some(format!("raw samples since {} ({days:.1} days); {before}", moment(from_ms)))
 }
 
 /// Says how old the last snapshot and the last backup are, for the broker with the oldest.
-fn last_saved(cluster: &Value) -> Option<String> {
-    let now_ms = cluster["now_ms"].as_i64()?;
-
-    // A broker of an earlier version has no such fields.
-    let is_known =
-        |member: &&Value| member["vitals"].is_object() && member.get("backup_ms").is_some();
-    let brokers: Vec<&Value> = items(&cluster["members"]).iter().filter(is_known).collect();
-    let describe = |field: &str, what: &str| {
-        let times: Vec<i64> = brokers.iter().filter_map(|member| member[field].as_i64()).collect();
+fn last_saved(brokers: &[BrokerSummary], now_ms: i64) -> Option<String> {
+    let brokers: Vec<_> = brokers.iter().filter(|broker| broker.is_responding).collect();
+    let describe = |time_ms: fn(&SavedTimes) -> Option<i64>, what: &str| {
+        let times: Vec<i64> = brokers.iter().filter_map(|broker| time_ms(&broker.saved)).collect();
         let Some(oldest_ms) = times.iter().min() else { return format!("no {what}") };
         let age = rough_age(now_ms - oldest_ms);
         match brokers.len() - times.len() {
@@ -106,8 +151,8 @@ fn last_saved(cluster: &Value) -> Option<String> {
     (!brokers.is_empty()).then(|| {
         format!(
             "{}; {}",
-            describe("snapshot_ms", "archive snapshot"),
-            describe("backup_ms", "backup")
+            describe(|saved| saved.snapshot_ms, "archive snapshot"),
+            describe(|saved| saved.backup_ms, "backup")
         )
     })
 }
@@ -134,21 +179,22 @@ impl StatusSurvey<'_> {
         Ok(format!("lines in the last minute: {lines}"))
     }
 
-    /// Returns `None` if nothing is scraped, as by a broker of a version without the route.
+    /// Returns `None` if nothing is scraped.
     fn targets(&mut self) -> Option<String> {
-        let list = self
-            .get("/api/strobe/v1/targets", "limit=0")
-            .ok()
-            .filter(|it| it["is_configured"] == true)?;
-        let pools = list["pools"].as_object()?;
-        let [up, down, unknown, incomplete] = ["up", "down", "unknown", "incomplete"]
-            .map(|state| pools.values().filter_map(|pool| pool[state].as_u64()).sum::<u64>());
+        let list: TargetList = BrokerRequest::to("targets").with("limit", [0]).get(self.to).ok()?;
+        if !list.is_configured {
+            return None;
+        }
+        let total = |count: fn(&ListedPool) -> usize| list.pools.values().map(count).sum::<usize>();
+        let [up, down, unknown] =
+            [total(|pool| pool.up), total(|pool| pool.down), total(|pool| pool.unknown)];
+        let incomplete = total(|pool| pool.incomplete);
         for (count, what) in [(down, "that are down"), (incomplete, "with dropped samples")] {
             self.problems.extend(
                 (count > 0).then(|| format!("targets {what}: {count}; see `strobe targets`")),
             );
         }
-        self.problems.extend(items(&list["problems"]).iter().map(cell));
+        self.problems.extend(list.problems);
         Some(format!("{up} up, {down} down, {unknown} unknown"))
     }
 
@@ -166,10 +212,10 @@ impl StatusSurvey<'_> {
     }
 
     fn alerts(&mut self) -> Result<String, CliError> {
-        let alerts = self.get("/api/strobe/v1/alerts", "")?;
-        let advice =
-            if alerts["has_routing"] == false { "; no notifications are set up" } else { "" };
-        Ok(format!("{} firing{advice}", alerts["counts"]["firing"]))
+        let alerts: AlertPage = BrokerRequest::to("alerts").get(self.to)?;
+        self.problems.extend(alerts.warnings);
+        let advice = if alerts.has_routing { "" } else { "; no notifications are set up" };
+        Ok(format!("{} firing{advice}", alerts.counts.firing))
     }
 
     fn number(&mut self, path: &str, query: &str) -> Result<String, CliError> {

@@ -1,10 +1,12 @@
 //! `strobe targets`: the state of scrape targets, and what relabeling did to them.
 
 use crate::ask::{BrokerTarget, call, percent_encode};
-use crate::client::{cell, items};
+use crate::client::word;
 use crate::error::CliError;
 use crate::output::{print, table};
 use serde_json::Value;
+use strobe_broker::answers::{ListedTarget, TargetList, TargetState};
+use strobe_rules::labels::LabelSet;
 use strobe_wire::foreign::line;
 
 #[derive(Debug, clap::Args)]
@@ -42,14 +44,14 @@ pub(crate) fn run(args: &TargetsArgs) -> Result<(), CliError> {
         "/api/strobe/v1/targets",
         &format!("steps={}&limit={}{filters}", args.steps, args.limit),
     )?;
-    let list: Value = serde_json::from_str(&text).map_err(CliError::MalformedAnswer)?;
     if args.json {
         print(&text);
         return Ok(());
     }
 
-    match items(&list["targets"]) {
-        [] if list["is_configured"] == false && list["pools"] == serde_json::json!({}) => {
+    let list: TargetList = serde_json::from_str(&text)?;
+    match list.targets.as_slice() {
+        [] if !list.is_configured && list.pools.is_empty() => {
             print(
                 "No targets. Start Strobe with --prometheus-config prometheus.yml, or an agent with --scrape.NAME URL.",
             );
@@ -64,61 +66,62 @@ pub(crate) fn run(args: &TargetsArgs) -> Result<(), CliError> {
             .trim_end(),
         ),
     }
-    if list["is_truncated"] == true {
+    if list.is_truncated {
         print("More targets match; raise --limit.");
     }
-    items(&list["problems"])
-        .iter()
-        .for_each(|problem| print(&format!("Problem: {}", line(&cell(problem)))));
+    list.problems.iter().for_each(|problem| print(&format!("Problem: {}", line(problem))));
     Ok(())
 }
 
-fn row(target: &Value) -> Vec<String> {
-    let if_scraped =
-        |text: String| if target["scraped_ms"].is_null() { String::new() } else { text };
+fn row(target: &ListedTarget) -> Vec<String> {
+    let if_scraped = |text: String| if target.scraped_ms.is_some() { text } else { String::new() };
+    let instance = target.labels.value("instance");
+    let endpoint = if target.url.is_empty() {
+        target.discovered_labels.value("__address__")
+    } else {
+        &target.url
+    };
     vec![
-        cell(&target["state"]),
-        cell(&target["pool"]),
-        match target["agent"].as_str() {
-            Some(host) => format!("{} from {host}", cell(&target["labels"]["instance"])),
-            None => cell(&target["labels"]["instance"]),
-        },
-        cell(if target["url"] == "" {
-            &target["discovered_labels"]["__address__"]
-        } else {
-            &target["url"]
-        }),
-        if_scraped(format!("{:.1} ms", target["duration_s"].as_f64().unwrap_or(0.0) * 1000.0)),
-        if_scraped(cell(&target["samples"])),
-        cell(if target["error"].is_null() { &target["warning"] } else { &target["error"] }),
+        word(&target.state),
+        target.pool.clone(),
+        target
+            .agent
+            .as_ref()
+            .map_or_else(|| instance.to_owned(), |host| format!("{instance} from {host}")),
+        endpoint.to_owned(),
+        if_scraped(format!("{:.1} ms", target.duration_s * 1000.0)),
+        if_scraped(target.samples.to_string()),
+        target.error.as_ref().or(target.warning.as_ref()).cloned().unwrap_or_default(),
     ]
 }
 
-fn explain(target: &Value) -> Vec<String> {
-    let mut before = &target["discovered_labels"];
+fn explain(target: &ListedTarget) -> Vec<String> {
+    let mut before = &target.discovered_labels;
     let mut lines = vec![row(target)[..4].join("  "), "  discovered".to_owned()];
-    lines.extend(differing(' ', before, &Value::Null));
-    for step in items(&target["steps"]) {
-        let after = &step["labels"];
-        lines.push(format!("  line {}: {}", step["line"], cell(&step["rule"])));
+    lines.extend(differing(' ', before, &LabelSet::default()));
+    for step in &target.steps {
+        let after = &step.labels;
+        lines.push(format!("  line {}: {}", step.line, step.rule));
         lines.extend([differing('-', before, after), differing('+', after, before)].concat());
-        lines.extend((before == after).then(|| {
-            format!("      {}", if step["is_kept"] == true { "no change" } else { "dropped" })
-        }));
+        lines.extend(
+            (before == after)
+                .then(|| format!("      {}", if step.is_kept { "no change" } else { "dropped" })),
+        );
         before = after;
     }
-    if target["state"] != "dropped" {
+    if !matches!(target.state, TargetState::Dropped) {
         lines.push("  target labels".to_owned());
-        lines.extend(differing(' ', &target["labels"], &Value::Null));
+        lines.extend(differing(' ', &target.labels, &LabelSet::default()));
     }
-    lines.extend(target["error"].as_str().map(|why| format!("  error: {why}")));
+    lines.extend(target.error.as_ref().map(|why| format!("  error: {why}")));
     lines.push(String::new());
     lines
 }
 
 /// Returns a line for each label that `other` does not have with the same value.
-fn differing(sign: char, labels: &Value, other: &Value) -> Vec<String> {
-    let pairs =
-        labels.as_object().into_iter().flatten().filter(|(name, value)| other[name] != **value);
-    pairs.map(|(name, value)| format!("    {sign} {name}={value}")).collect()
+fn differing(sign: char, labels: &LabelSet, other: &LabelSet) -> Vec<String> {
+    let pairs = labels.0.iter().filter(|(name, value)| other.0.get(*name) != Some(value));
+    pairs
+        .map(|(name, value)| format!("    {sign} {name}={}", Value::from(value.as_str())))
+        .collect()
 }

@@ -51,8 +51,7 @@ pub fn transparent_setting(name: &str) -> Option<String> {
 }
 
 /// Whether a region that asks for transparent huge pages may have some.
-#[must_use]
-pub fn transparent_allowed() -> bool {
+pub(crate) fn transparent_allowed() -> bool {
     matches!(transparent_setting("enabled").as_deref(), Some("always" | "madvise"))
 }
 

@@ -11,9 +11,8 @@
 
 use crate::host::HugetlbPool;
 use std::fmt::Write as _;
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 /// The changes that a host needs; none if it is configured already.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

@@ -184,8 +184,7 @@ impl MemoryRegion {
     }
 
     /// Borrows the whole region exclusively.
-    #[must_use]
-    pub fn as_mut_slice(&mut self) -> &mut [u8] {
+    pub(crate) fn as_mut_slice(&mut self) -> &mut [u8] {
         // SAFETY: mapped, readable, writable and zero-initialised (module invariants), and
         // `&mut self` keeps every other safe access out.
         unsafe { std::slice::from_raw_parts_mut(self.address.cast().as_ptr(), self.bytes) }

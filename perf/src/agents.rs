@@ -8,21 +8,18 @@
 //! CPU is that of the whole process, from /proc; memory is PSS at the end.
 
 use crate::broker::BrokerProcess;
-use crate::floor;
 use crate::http::{HttpClient, HttpRequest};
 use crate::installed::note_peer;
-use crate::process;
 use crate::process::OwnedProcess;
 use crate::report::{MarkdownTable, median};
-use crate::run;
 use crate::suite::Measurement;
+use crate::{floor, process, run};
 use serde_json::json;
-use std::fs;
-use std::io;
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
+use std::{fs, io};
 
 /// What to compare.
 #[derive(Clone, Debug)]

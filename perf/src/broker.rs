@@ -4,18 +4,16 @@ use crate::http::url_encode;
 use crate::process::OwnedProcess;
 use crate::run;
 use nix::sys::signal::Signal;
-use std::fs;
-use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
+use std::{fs, io};
 use strobe_broker::control;
 use strobe_store::{
-    LabelMatcher, MatchOp, ScanBuffers, ScanLimits, SegmentReport, Store, StoreConfig, StoreError,
-    TimeRange,
+    LabelMatcher, MatchOp, OpenedStore, ScanBuffers, ScanLimits, SegmentReport, Store, StoreConfig,
+    StoreError, TimeRange, check,
 };
-use strobe_store::{OpenedStore, check};
 use strobe_wire::message::ApiRequest;
 use strobe_wire::pki::CertificateAuthority;
 
@@ -91,7 +89,11 @@ impl BrokerProcess {
     ///
     /// # Errors
     /// It does not say where it listens within 20 s.
-    pub fn start_with(program: &Path, scratch: &Path, more: &[&str]) -> Result<Self, BrokerError> {
+    pub(crate) fn start_with(
+        program: &Path,
+        scratch: &Path,
+        more: &[&str],
+    ) -> Result<Self, BrokerError> {
         let dir = scratch.join("broker");
         let log = scratch.join("broker.log");
         // An earlier run that was killed may have left these behind.
@@ -121,7 +123,7 @@ impl BrokerProcess {
     }
 
     /// Kills it with SIGKILL.
-    pub fn kill(&mut self) {
+    pub(crate) fn kill(&mut self) {
         self.child.end_with(Signal::SIGKILL);
     }
 
@@ -129,14 +131,13 @@ impl BrokerProcess {
     ///
     /// # Errors
     /// It cannot be started.
-    pub fn begin_again(&mut self) -> Result<(), BrokerError> {
+    pub(crate) fn begin_again(&mut self) -> Result<(), BrokerError> {
         self.child = spawn(&self.program, &self.dir, &self.log, &self.args)?;
         Ok(())
     }
 
     /// Stops it with SIGTERM. Its directory stays until the result is dropped.
-    #[must_use]
-    pub fn end_and_keep(mut self) -> Self {
+    pub(crate) fn end_and_keep(mut self) -> Self {
         self.terminate();
         self
     }
@@ -147,8 +148,7 @@ impl BrokerProcess {
     }
 
     /// The id of its process.
-    #[must_use]
-    pub fn pid(&self) -> u32 {
+    pub(crate) fn pid(&self) -> u32 {
         self.child.id()
     }
 
@@ -157,7 +157,7 @@ impl BrokerProcess {
     ///
     /// # Errors
     /// It has none, or it cannot be read.
-    pub fn authority(&self) -> Result<CertificateAuthority, BrokerError> {
+    pub(crate) fn authority(&self) -> Result<CertificateAuthority, BrokerError> {
         CertificateAuthority::load(&self.dir.join("ca"))
             .map_err(|why| BrokerError::Pki(why.to_string()))?
             .ok_or_else(|| BrokerError::Pki(format!("no authority in {}", self.dir.display())))
@@ -167,7 +167,7 @@ impl BrokerProcess {
     ///
     /// # Errors
     /// It does not answer, or the status is not 200.
-    pub fn ask(&self, path: &str, query: &str) -> Result<String, BrokerError> {
+    pub(crate) fn ask(&self, path: &str, query: &str) -> Result<String, BrokerError> {
         self.request("GET", path, query)
     }
 
@@ -175,7 +175,7 @@ impl BrokerProcess {
     ///
     /// # Errors
     /// As [`Self::ask`].
-    pub fn operate(&self, path: &str, form: &str) -> Result<String, BrokerError> {
+    pub(crate) fn operate(&self, path: &str, form: &str) -> Result<String, BrokerError> {
         self.request("POST", path, form)
     }
 
@@ -222,7 +222,7 @@ impl BrokerProcess {
     ///
     /// # Errors
     /// As [`Self::ask`].
-    pub fn token(&self) -> Result<String, BrokerError> {
+    pub(crate) fn token(&self) -> Result<String, BrokerError> {
         let body = self.ask("/api/strobe/v1/tokens", "lifetime_ms=60000")?;
         Ok(body.trim().to_owned())
     }
@@ -307,22 +307,19 @@ fn samples_by_broker(store: &Store) -> Result<u64, StoreError> {
 
 impl DiskUsage {
     /// Returns the bytes per sample of [`Self::best`], which has full windows if the run had any.
-    #[must_use]
-    pub fn bytes_per_sample(&self) -> Option<f64> {
+    pub(crate) fn bytes_per_sample(&self) -> Option<f64> {
         (self.best.samples != 0).then(|| self.best.bytes as f64 / self.best.samples as f64)
     }
 
     /// Like [`Self::bytes_per_sample`], for the blocks alone, without the file's lists of series and
     /// offsets.
-    #[must_use]
-    pub fn block_bytes_per_sample(&self) -> Option<f64> {
+    pub(crate) fn block_bytes_per_sample(&self) -> Option<f64> {
         (self.best.samples != 0).then(|| self.best.block_bytes as f64 / self.best.samples as f64)
     }
 }
 
 /// Bytes of all files below a directory.
-#[must_use]
-pub fn bytes_of(dir: &Path) -> u64 {
+pub(crate) fn bytes_of(dir: &Path) -> u64 {
     let Ok(entries) = fs::read_dir(dir) else { return 0 };
     let of = |entry: fs::DirEntry| match entry.metadata() {
         Ok(meta) if meta.is_dir() => bytes_of(&entry.path()),
@@ -360,6 +357,6 @@ const READY_MARK: &str = "QUIC on ";
 const START_TIMEOUT: Duration = Duration::from_secs(20);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 /// The time that one block covers.
-pub const WINDOW_MS: i64 = 600_000;
+pub(crate) const WINDOW_MS: i64 = 600_000;
 /// The time for which a window waits for late rows, plus a margin.
 const SEALED_AFTER_MS: i64 = 31_000;

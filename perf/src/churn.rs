@@ -9,22 +9,20 @@
 //! compared.
 
 use crate::broker::BrokerProcess;
-use crate::process;
 use crate::process::OwnedProcess;
 use crate::report::MarkdownTable;
-use crate::run;
 use crate::suite::Measurement;
+use crate::{process, run};
 use nix::sched::CloneFlags;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::json;
 use std::collections::VecDeque;
-use std::fs;
-use std::io;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
+use std::{fs, io};
 
 /// What to measure.
 #[derive(Clone, Debug)]

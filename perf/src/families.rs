@@ -8,16 +8,14 @@
 //! the two collectors cost.
 
 use crate::broker::BrokerProcess;
-use crate::process;
 use crate::report::MarkdownTable;
-use crate::run;
 use crate::suite::Measurement;
+use crate::{process, run};
 use serde_json::json;
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
+use std::{fs, io};
 
 /// What to measure.
 #[derive(Clone, Debug)]

@@ -12,7 +12,7 @@ use std::time::Duration;
 ///
 /// # Errors
 /// The process is gone, or another user's.
-pub fn files_of(pid: u32) -> io::Result<Vec<PathBuf>> {
+pub(crate) fn files_of(pid: u32) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for entry in fs::read_dir(format!("/proc/{pid}/fd"))? {
         let Ok(target) = fs::read_link(entry?.path()) else { continue };

@@ -13,7 +13,7 @@ pub struct AckGaps {
 
 impl AckGaps {
     /// Records an acknowledgement that arrived at `now`, `gap` after the one before.
-    pub fn add(&mut self, now: Instant, gap: Duration, interval: Duration) {
+    pub(crate) fn add(&mut self, now: Instant, gap: Duration, interval: Duration) {
         self.longest = self.longest.max(gap);
         if interval + interval / 5 < gap && self.long.len() < GAPS_MAX {
             self.long.push((now, gap));
@@ -22,4 +22,4 @@ impl AckGaps {
 }
 
 /// Long gaps kept of each agent.
-pub const GAPS_MAX: usize = 4096;
+pub(crate) const GAPS_MAX: usize = 4096;

@@ -58,7 +58,7 @@ impl HttpClient {
     ///
     /// # Errors
     /// Nobody listens there.
-    pub fn connect(port: u16) -> io::Result<Self> {
+    pub(crate) fn connect(port: u16) -> io::Result<Self> {
         let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
         stream.set_nodelay(true)?;
         stream.set_read_timeout(Some(IO_TIMEOUT))?;
@@ -78,7 +78,7 @@ impl HttpClient {
     ///
     /// # Errors
     /// The connection broke, or the response is not HTTP.
-    pub fn ask(&mut self, request: &HttpRequest<'_>) -> io::Result<HttpResponse> {
+    pub(crate) fn ask(&mut self, request: &HttpRequest<'_>) -> io::Result<HttpResponse> {
         // The address is not used to connect. It is numeric so that ureq does not look up a name.
         let url = format!("http://127.0.0.1{}", request.path);
         let mut builder =

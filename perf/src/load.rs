@@ -26,13 +26,14 @@ use std::time::{Duration, Instant};
 use strobe_wire::back_off::BackOff;
 use strobe_wire::ids::{BootId, HostId, SchemaId};
 use strobe_wire::link::{Alpn, ConnId, DialMode, LinkEvent, QuicLink, ReceiveProgress, StreamId};
-use strobe_wire::message::{ControlMessage, Hello, IncomingMessage, MessageReader, encode};
-use strobe_wire::message::{FrameWriter, frame_prefix};
+use strobe_wire::message::{
+    ControlMessage, FrameWriter, Hello, IncomingMessage, MessageReader, encode, frame_prefix,
+};
 use strobe_wire::schema::Schema;
 
 /// What all agents of a run share.
 #[derive(Debug)]
-pub struct LoadPlan {
+pub(crate) struct LoadPlan {
     /// The brokers. With several, agents follow redirects, and leave a broker that is silent.
     pub brokers: Vec<SocketAddr>,
     /// What each host reports.
@@ -74,7 +75,7 @@ pub struct LoadStats {
 
 /// One simulated agent with a connection of its own.
 #[derive(Debug)]
-pub struct SimulatedAgent {
+pub(crate) struct SimulatedAgent {
     plan: Arc<LoadPlan>,
     host: HostId,
     boot: BootId,
@@ -136,8 +137,7 @@ enum AgentState {
 
 impl LoadPlan {
     /// Creates the plan for hosts of this model.
-    #[must_use]
-    pub fn new(brokers: Vec<SocketAddr>, model: HostModel, interval: Duration) -> Self {
+    pub(crate) fn new(brokers: Vec<SocketAddr>, model: HostModel, interval: Duration) -> Self {
         assert!(!brokers.is_empty(), "a fleet needs a broker");
         let encoded =
             |schema: &Schema| (schema.id(), encode(&ControlMessage::Schema(schema.clone())));
@@ -168,8 +168,7 @@ impl Default for LoadStats {
 
 impl SimulatedAgent {
     /// An agent that waits for [`Self::dial`]; it makes no rows before [`Self::start`].
-    #[must_use]
-    pub fn new(plan: Arc<LoadPlan>, host: HostId, boot: BootId) -> Self {
+    pub(crate) fn new(plan: Arc<LoadPlan>, host: HostId, boot: BootId) -> Self {
         let [_, _, _, _, _, _, _, _, seed @ ..] = host.0.to_le_bytes();
         let values = HostValues::new(Arc::clone(&plan.model), u64::from_le_bytes(seed));
 
@@ -204,14 +203,12 @@ impl SimulatedAgent {
     }
 
     /// Returns how many frames it has made.
-    #[must_use]
-    pub fn made(&self) -> u64 {
+    pub(crate) fn made(&self) -> u64 {
         self.seq
     }
 
     /// Returns the gaps between its acknowledgements.
-    #[must_use]
-    pub fn gaps(&self) -> &AckGaps {
+    pub(crate) fn gaps(&self) -> &AckGaps {
         &self.gaps
     }
 
@@ -221,12 +218,12 @@ impl SimulatedAgent {
     }
 
     /// Replaces its generated instance name. Call this before [`Self::dial`].
-    pub fn name(&mut self, instance: String) {
+    pub(crate) fn name(&mut self, instance: String) {
         self.instance = instance;
     }
 
     /// Connects to the broker now.
-    pub fn dial(&mut self, now: Instant) {
+    pub(crate) fn dial(&mut self, now: Instant) {
         self.state = AgentState::Waiting(now);
     }
 
@@ -245,18 +242,17 @@ impl SimulatedAgent {
     }
 
     /// Makes rows from `first` on.
-    pub fn start(&mut self, first: Instant) {
+    pub(crate) fn start(&mut self, first: Instant) {
         self.due = Some(first);
     }
 
     /// Stops making rows. Unacknowledged frames are still delivered.
-    pub fn stop(&mut self) {
+    pub(crate) fn stop(&mut self) {
         self.due = None;
     }
 
     /// Frames made and not acknowledged.
-    #[must_use]
-    pub fn unacked(&self) -> usize {
+    pub(crate) fn unacked(&self) -> usize {
         self.unacked.len()
     }
 
@@ -269,8 +265,7 @@ impl SimulatedAgent {
     }
 
     /// Returns when [`Self::act`] has to be called next. The link has a timeout of its own.
-    #[must_use]
-    pub fn timeout(&self) -> Option<Instant> {
+    pub(crate) fn timeout(&self) -> Option<Instant> {
         let until = match self.state {
             AgentState::Waiting(until) => Some(until),
             AgentState::Dialling(since) => self.has_choice().then_some(since + DIAL_MAX),
@@ -284,7 +279,13 @@ impl SimulatedAgent {
     }
 
     /// Handles the link's events, dials, makes the rows that are due, and sends.
-    pub fn act(&mut self, now: Instant, wall_ns: i64, link: &mut QuicLink, stats: &mut LoadStats) {
+    pub(crate) fn act(
+        &mut self,
+        now: Instant,
+        wall_ns: i64,
+        link: &mut QuicLink,
+        stats: &mut LoadStats,
+    ) {
         while let Some(event) = link.poll() {
             self.on_event(now, link, &event, stats);
         }
@@ -331,13 +332,18 @@ impl SimulatedAgent {
     }
 
     /// Whether there is room for another row of all sections.
-    #[must_use]
-    pub fn has_room(&self) -> bool {
+    pub(crate) fn has_room(&self) -> bool {
         self.unacked.len() + self.plan.schemas.len() <= UNACKED_MAX
     }
 
     /// Sends the values of all sections as of `wall_ns`, which may be long ago.
-    pub fn push(&mut self, now: Instant, wall_ns: i64, values: &[u64], stats: &mut LoadStats) {
+    pub(crate) fn push(
+        &mut self,
+        now: Instant,
+        wall_ns: i64,
+        values: &[u64],
+        stats: &mut LoadStats,
+    ) {
         let plan = Arc::clone(&self.plan);
         for ((schema, _), values) in plan.schemas.iter().zip(plan.model.sections(values)) {
             self.push_row(now, wall_ns, *schema, values, stats);
@@ -586,7 +592,7 @@ fn micros(now: Instant, then: Instant) -> u64 {
 }
 
 /// Unacknowledged frames of one agent: ten minutes of one section a second.
-pub const UNACKED_MAX: usize = 600;
+pub(crate) const UNACKED_MAX: usize = 600;
 /// More than the rows that can be unacknowledged refer to.
 const OWN_SCHEMAS_MAX: usize = 16;
 /// As in strobe-agent, it becomes quiet after this many acknowledgements.

@@ -6,12 +6,11 @@ use crate::installed::find_program;
 use crate::process::OwnedProcess;
 use crate::run;
 use nix::sys::signal::Signal;
-use std::fs;
-use std::io;
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
+use std::{fs, io};
 
 /// A program that Strobe is measured beside.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -24,7 +23,7 @@ pub enum PeerKind {
 
 /// A running peer. Dropping it stops the process and removes its directory.
 #[derive(Debug)]
-pub struct PeerProcess {
+pub(crate) struct PeerProcess {
     kind: PeerKind,
     child: OwnedProcess,
     /// The directory of its data and its log.
@@ -47,8 +46,7 @@ impl PeerKind {
     }
 
     /// Returns the path of its program, if that is on PATH.
-    #[must_use]
-    pub fn program(self) -> Option<PathBuf> {
+    pub(crate) fn program(self) -> Option<PathBuf> {
         find_program(self.name())
     }
 
@@ -81,7 +79,7 @@ impl PeerProcess {
     ///
     /// # Errors
     /// It does not listen within 20 s.
-    pub fn start(kind: PeerKind, scratch: &Path) -> io::Result<Self> {
+    pub(crate) fn start(kind: PeerKind, scratch: &Path) -> io::Result<Self> {
         let dir = scratch.join(kind.name());
         fs::create_dir_all(dir.join("data"))?;
         let port = free_port()?;
@@ -106,14 +104,12 @@ impl PeerProcess {
     }
 
     /// The id of its process.
-    #[must_use]
-    pub fn pid(&self) -> u32 {
+    pub(crate) fn pid(&self) -> u32 {
         self.child.id()
     }
 
     /// Builds a remote-write request with this body.
-    #[must_use]
-    pub fn write<'a>(body: &'a [u8]) -> HttpRequest<'a> {
+    pub(crate) fn write<'a>(body: &'a [u8]) -> HttpRequest<'a> {
         let head = "Content-Encoding: snappy\r\nContent-Type: application/x-protobuf\r\n\
                     X-Prometheus-Remote-Write-Version: 0.1.0\r\n";
         HttpRequest { method: "POST", path: "/api/v1/write", head, body }
@@ -124,7 +120,7 @@ impl PeerProcess {
     ///
     /// # Errors
     /// It refuses one of the requests.
-    pub fn stored_bytes(&mut self) -> io::Result<u64> {
+    pub(crate) fn stored_bytes(&mut self) -> io::Result<u64> {
         let mut http = HttpClient::connect(self.port)?;
         let get = |path| HttpRequest { method: "GET", path, head: "", body: &[] };
 
@@ -153,8 +149,7 @@ impl PeerProcess {
     }
 
     /// Bytes of its index of series where that is a directory of its own, after [`PeerProcess::stored_bytes`].
-    #[must_use]
-    pub fn index_bytes(&self) -> u64 {
+    pub(crate) fn index_bytes(&self) -> u64 {
         match self.kind {
             PeerKind::VictoriaMetrics => {
                 bytes_of(&self.dir.join("data/indexdb")) + bytes_of(&self.dir.join(PARTITION_INDEX))
@@ -189,7 +184,7 @@ impl Drop for PeerProcess {
 ///
 /// # Errors
 /// There is none.
-pub fn free_port() -> io::Result<u16> {
+pub(crate) fn free_port() -> io::Result<u16> {
     Ok(TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?.port())
 }
 

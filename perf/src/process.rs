@@ -59,8 +59,7 @@ impl Drop for OwnedProcess {
 
 impl ProcessMeter {
     /// Begins to measure a process. Returns `None` if it does not exist.
-    #[must_use]
-    pub fn begin(pid: u32) -> Option<Self> {
+    pub(crate) fn begin(pid: u32) -> Option<Self> {
         let begun_ns = cpu_ns(pid)?;
         let new = Self { pid, begun_ns, cpu_ns: 0, pss_kib: 0, pss_kib_peak: 0, rss_kib_peak: 0 };
         Some(new)
@@ -79,8 +78,7 @@ impl ProcessMeter {
 
 /// CPU time of all threads, in ns: the scheduler's own sum where the kernel keeps it, else the
 /// clock ticks of `stat`.
-#[must_use]
-pub fn cpu_ns(pid: u32) -> Option<u64> {
+pub(crate) fn cpu_ns(pid: u32) -> Option<u64> {
     let ticks = whole_cpu_ns(pid)?;
 
     // Two readings must come from the same source, since `stat` counts in steps of 10 ms. Only `stat`
@@ -108,20 +106,17 @@ pub(crate) fn written_bytes(pid: u32) -> Option<u64> {
 }
 
 /// Proportional set size, KiB.
-#[must_use]
-pub fn pss_kib(pid: u32) -> Option<u64> {
+pub(crate) fn pss_kib(pid: u32) -> Option<u64> {
     field_kib(&fs::read_to_string(format!("/proc/{pid}/smaps_rollup")).ok()?, "Pss:")
 }
 
 /// Returns the KiB that no file backs: heap, stacks and anonymous maps.
-#[must_use]
-pub fn anonymous_kib(pid: u32) -> Option<u64> {
+pub(crate) fn anonymous_kib(pid: u32) -> Option<u64> {
     field_kib(&fs::read_to_string(format!("/proc/{pid}/smaps_rollup")).ok()?, "Anonymous:")
 }
 
 /// The largest resident set size there was, KiB.
-#[must_use]
-pub fn rss_peak_kib(pid: u32) -> Option<u64> {
+pub(crate) fn rss_peak_kib(pid: u32) -> Option<u64> {
     field_kib(&fs::read_to_string(format!("/proc/{pid}/status")).ok()?, "VmHWM:")
 }
 
@@ -134,8 +129,7 @@ pub fn threads(pid: u32) -> Option<u64> {
 }
 
 /// Returns the voluntary context switches of its threads of this name, or `None` if it has no such thread.
-#[must_use]
-pub fn switches(pid: u32, thread: &str) -> Option<u64> {
+pub(crate) fn switches(pid: u32, thread: &str) -> Option<u64> {
     let text = |dir: &fs::DirEntry, file| fs::read_to_string(dir.path().join(file)).ok();
     let tasks = fs::read_dir(format!("/proc/{pid}/task")).ok()?.flatten();
     let named =

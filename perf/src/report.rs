@@ -1,9 +1,8 @@
 //! Results as files: JSON for programs, a Markdown table for people.
 
 use serde_json::Value;
-use std::fs;
-use std::io;
 use std::path::Path;
+use std::{fs, io};
 
 /// A Markdown table.
 #[derive(Clone, Debug)]
@@ -40,8 +39,7 @@ pub fn write(dir: &Path, name: &str, value: &Value, table: &MarkdownTable) -> io
 
 /// Returns the median, or `None` if there are no values. Of an even number it is the mean of the middle
 /// two.
-#[must_use]
-pub fn median(values: &[f64]) -> Option<f64> {
+pub(crate) fn median(values: &[f64]) -> Option<f64> {
     let mut sorted = values.to_vec();
     sorted.sort_by(f64::total_cmp);
     let upper = *sorted.get(sorted.len() / 2)?;

@@ -89,7 +89,7 @@ impl HostModel {
     }
 
     /// Splits a host's values into those of each section.
-    pub fn sections<'a>(&'a self, values: &'a [u64]) -> impl Iterator<Item = &'a [u64]> {
+    pub(crate) fn sections<'a>(&'a self, values: &'a [u64]) -> impl Iterator<Item = &'a [u64]> {
         let mut rest = values;
         self.schemas.iter().map(move |schema| {
             let (front, behind) = rest.split_at(schema.columns.len());

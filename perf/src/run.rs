@@ -133,7 +133,7 @@ struct FleetMember {
 
 /// A host's past rows, as its spool would hold them.
 #[derive(Clone, Debug)]
-pub struct HostHistory {
+pub(crate) struct HostHistory {
     /// The host's instance name.
     pub instance: String,
     /// Times in ms, and the values of all sections at each.
@@ -142,7 +142,7 @@ pub struct HostHistory {
 
 /// A host whose past rows are to be sent.
 #[derive(Debug)]
-pub struct ReplayedHost {
+pub(crate) struct ReplayedHost {
     /// Who the host connects as.
     pub identity: HostIdentity,
     /// The rows that it sends.
@@ -192,7 +192,7 @@ pub fn load(load: &FleetLoad, hosts: Vec<HostIdentity>) -> Result<LoadOutcome, R
 ///
 /// # Errors
 /// As [`load`].
-pub fn load_with(
+pub(crate) fn load_with(
     load: &FleetLoad,
     hosts: Vec<HostIdentity>,
     meanwhile: &mut dyn FnMut() -> ControlFlow<()>,
@@ -255,7 +255,7 @@ pub fn load_with(
 ///
 /// # Errors
 /// See [`RunError`].
-pub fn replay_histories(
+pub(crate) fn replay_histories(
     broker: SocketAddr,
     schemas: Vec<Schema>,
     hosts: Vec<ReplayedHost>,
@@ -510,14 +510,12 @@ impl FleetDriver {
 }
 
 /// Milliseconds since the epoch, for names of results.
-#[must_use]
-pub fn wall_ms() -> u128 {
+pub(crate) fn wall_ms() -> u128 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis())
 }
 
 /// Returns microseconds since the epoch, for comparing with timestamps of other processes on this machine.
-#[must_use]
-pub fn wall_us() -> u64 {
+pub(crate) fn wall_us() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(since.as_micros()).unwrap_or(u64::MAX)
 }
@@ -529,7 +527,7 @@ pub fn now() -> Instant {
 }
 
 /// Sleeps until the given moment.
-pub fn sleep_until(at: Instant) {
+pub(crate) fn sleep_until(at: Instant) {
     std::thread::sleep(at.saturating_duration_since(Instant::now()));
 }
 

@@ -174,12 +174,6 @@ impl Relay {
         (state.weather, state.special) = (Weather::FINE, BTreeMap::new());
         state.cuts_replies = false;
     }
-
-    /// Datagrams that got through so far.
-    #[must_use]
-    pub fn passed(&self) -> u64 {
-        self.line.lock().passed
-    }
 }
 
 impl Drop for Relay {
@@ -316,7 +310,7 @@ fn bytes_us(bytes: usize, per_second: u32) -> Option<u64> {
 }
 
 /// What waits longer than this for a narrow line is lost.
-pub const CLOG: Duration = Duration::from_millis(300);
+pub(crate) const CLOG: Duration = Duration::from_millis(300);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 const BUFFER: usize = 65_536;
 
@@ -341,7 +335,7 @@ mod tests {
             came.push(u32::from_le_bytes(buffer[..4].try_into().unwrap()));
             last = crate::now();
         }
-        assert_eq!(relay.passed(), came.len() as u64);
+        assert_eq!(relay.line.lock().passed, came.len() as u64);
         (came, last - begun)
     }
 

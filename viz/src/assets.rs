@@ -16,8 +16,7 @@ pub struct Asset {
 include!(concat!(env!("OUT_DIR"), "/assets.rs"));
 
 /// Looks up the file served at `path`. `/` and the dashboard's views get `index.html`.
-#[must_use]
-pub fn find(path: &str) -> Option<&'static Asset> {
+pub(crate) fn find(path: &str) -> Option<&'static Asset> {
     let path = if path == "/" { "/index.html" } else { path };
     ASSETS.iter().find(|asset| asset.path == path).or_else(|| {
         // A view of the dashboard has no extension: the page reads the path itself.
@@ -27,8 +26,7 @@ pub fn find(path: &str) -> Option<&'static Asset> {
 }
 
 /// The `Content-Type` of `path`.
-#[must_use]
-pub fn content_type(path: &str) -> &'static str {
+pub(crate) fn content_type(path: &str) -> &'static str {
     match path.rsplit_once('.').map(|(_, extension)| extension) {
         Some("html") => "text/html; charset=utf-8",
         Some("js" | "mjs") => "text/javascript; charset=utf-8",
@@ -45,8 +43,7 @@ pub fn content_type(path: &str) -> &'static str {
 
 /// The `Cache-Control` of `path`. A name that contains its content's hash is cached for good; any other
 /// file is revalidated.
-#[must_use]
-pub fn cache_control(path: &str) -> &'static str {
+pub(crate) fn cache_control(path: &str) -> &'static str {
     let stem = path.rsplit_once('.').map_or(path, |(stem, _)| stem);
     let hash = stem.rsplit_once('-').map_or("", |(_, hash)| hash);
     let hashed =

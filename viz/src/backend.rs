@@ -43,14 +43,12 @@ pub enum FeedWait {
 
 impl BrokerBackend {
     /// Like [`Self::api_from`], for a request without a known sender.
-    #[must_use]
-    pub fn api(&self, request: ApiRequest, caller: &CallerHandle) -> ApiResponse {
+    pub(crate) fn api(&self, request: ApiRequest, caller: &CallerHandle) -> ApiResponse {
         self.api_from(request, &RequestOrigin::default(), caller).response
     }
 
     /// Passes a request of `origin` to the broker. Blocks until the broker answers or the caller has left.
-    #[must_use]
-    pub fn api_from(
+    pub(crate) fn api_from(
         &self,
         request: ApiRequest,
         origin: &RequestOrigin,
@@ -97,8 +95,7 @@ impl BrokerBackend {
     }
 
     /// Subscribes to all future updates. A remote broker has one feed only: later calls return `None`.
-    #[must_use]
-    pub fn subscribe(&self) -> Option<UpdateFeed> {
+    pub(crate) fn subscribe(&self) -> Option<UpdateFeed> {
         match self {
             Self::Local(broker) => Some(UpdateFeed::Local(broker.subscribe())),
             Self::Remote(remote) => remote.updates().map(UpdateFeed::Remote),
@@ -106,20 +103,10 @@ impl BrokerBackend {
     }
 
     /// Why requests cannot be answered now, if they cannot.
-    #[must_use]
-    pub fn trouble(&self) -> Option<String> {
+    pub(crate) fn trouble(&self) -> Option<String> {
         match self {
             Self::Local(_) => None,
             Self::Remote(remote) => remote.trouble(),
-        }
-    }
-
-    /// Whether requests can be answered now.
-    #[must_use]
-    pub fn is_ready(&self) -> bool {
-        match self {
-            Self::Local(_) => true,
-            Self::Remote(remote) => remote.is_connected(),
         }
     }
 }

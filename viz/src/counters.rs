@@ -9,7 +9,7 @@ use crate::live::LiveCounts;
 
 /// Viz's own metrics, shared between the event loop and the workers.
 #[derive(Debug, Default)]
-pub struct VizCounters {
+pub(crate) struct VizCounters {
     /// Connections accepted.
     pub accepted: AtomicU64,
     /// Connections open now.
@@ -64,8 +64,7 @@ impl VizCounters {
     }
 
     /// Renders all metrics in the Prometheus text format.
-    #[must_use]
-    pub fn exposition(&self) -> String {
+    pub(crate) fn exposition(&self) -> String {
         let mut text = String::new();
         for (name, counter, help) in [
             ("connections_accepted_total", &self.accepted, "Connections accepted."),

@@ -14,17 +14,17 @@ use crate::zfs_cache::ZfsCache;
 
 /// The columns of one schema that the fleet table needs.
 #[derive(Debug, Default)]
-pub struct SummaryPlan {
+pub(crate) struct SummaryPlan {
     columns: Vec<(usize, ColumnRole)>,
 }
 
 /// The values of the planned columns in one row, in the plan's order, kept to compute rates.
 #[derive(Debug, Default, Clone)]
-pub struct PreviousValues(Vec<Option<f64>>);
+pub(crate) struct PreviousValues(Vec<Option<f64>>);
 
 /// The predecessor of a row, against which rates are computed.
 #[derive(Debug, Clone, Copy)]
-pub struct PreviousRow<'a> {
+pub(crate) struct PreviousRow<'a> {
     /// Its values, from [`RowSummary::values`].
     pub values: &'a PreviousValues,
     /// The time between the two rows.
@@ -33,7 +33,7 @@ pub struct PreviousRow<'a> {
 
 /// What the fleet table takes from one row.
 #[derive(Debug, Clone)]
-pub struct RowSummary {
+pub(crate) struct RowSummary {
     /// The values to keep for the next row's rates.
     pub values: PreviousValues,
     /// The row's figures.
@@ -42,7 +42,7 @@ pub struct RowSummary {
 
 /// The figures of one section or, added up, of one host.
 #[derive(Debug, Default, Clone, Copy, PartialEq)]
-pub struct SummaryTotals {
+pub(crate) struct SummaryTotals {
     /// Seconds per second, over all cores, in which the CPU was idle or waited for a disk.
     pub cpu_idle: Option<f64>,
     /// Seconds per second of all modes.
@@ -106,8 +106,7 @@ enum ColumnRole {
 
 impl SummaryPlan {
     /// Finds the columns that matter.
-    #[must_use]
-    pub fn of(schema: &Schema) -> Self {
+    pub(crate) fn of(schema: &Schema) -> Self {
         let uses = schema
             .columns
             .iter()
@@ -145,8 +144,7 @@ impl SummaryPlan {
     }
 
     /// Computes the figures of `row`. Without the row `before` it there are no rates.
-    #[must_use]
-    pub fn summarize(
+    pub(crate) fn summarize(
         &self,
         row: RowView<'_>,
         schema: &Schema,
@@ -242,7 +240,7 @@ impl SummaryTotals {
     }
 
     /// Adds the figures of another section of the same host.
-    pub fn add(&mut self, other: &Self) {
+    pub(crate) fn add(&mut self, other: &Self) {
         self.cpus = self.cpus.saturating_add(other.cpus);
         sum(&mut self.cpu_idle, other.cpu_idle);
         sum(&mut self.cpu_all, other.cpu_all);
@@ -256,8 +254,7 @@ impl SummaryTotals {
     }
 
     /// Fills in missing figures from `before`.
-    #[must_use]
-    pub fn or(mut self, before: &Self) -> Self {
+    pub(crate) fn or(mut self, before: &Self) -> Self {
         self.cpu_idle = self.cpu_idle.or(before.cpu_idle);
         self.cpu_all = self.cpu_all.or(before.cpu_all);
         self.rx = self.rx.or(before.rx);
@@ -281,21 +278,18 @@ impl SummaryTotals {
     }
 
     /// Busy share of all CPUs.
-    #[must_use]
-    pub fn cpu(&self) -> Option<f64> {
+    pub(crate) fn cpu(&self) -> Option<f64> {
         let (idle, all) = (self.cpu_idle?, self.cpu_all?);
         (0.0 < all).then(|| clamp_share(1.0 - idle / all))
     }
 
     /// CPUs, if any was counted.
-    #[must_use]
-    pub fn cores(&self) -> Option<u32> {
+    pub(crate) fn cores(&self) -> Option<u32> {
         (0 < self.cpus).then_some(self.cpus)
     }
 
     /// The share of `total` that is not `free`. `None` if the total is zero.
-    #[must_use]
-    pub fn used(total: Option<f64>, free: Option<f64>) -> Option<f64> {
+    pub(crate) fn used(total: Option<f64>, free: Option<f64>) -> Option<f64> {
         let (total, free) = (total?, free?);
         (0.0 < total).then(|| clamp_share(1.0 - free / total))
     }

@@ -70,8 +70,7 @@ impl HttpResponse {
 }
 
 /// Encodes `request` and its body for tiny_http. The worker recognises it by `number`.
-#[must_use]
-pub fn request_bytes(request: &HttpRequest, number: usize) -> Vec<u8> {
+pub(crate) fn request_bytes(request: &HttpRequest, number: usize) -> Vec<u8> {
     let mut head = format!(
         "{} {} HTTP/1.1\r\nHost: viz\r\n{REQUEST_NUMBER}: {number}\r\nContent-Length: {}\r\n",
         request.method.text(),
@@ -93,8 +92,7 @@ pub fn request_bytes(request: &HttpRequest, number: usize) -> Vec<u8> {
 }
 
 /// Encodes the response to a refused request, after which the connection is closed.
-#[must_use]
-pub fn refusal_bytes(refusal: &HttpRefusal) -> Vec<u8> {
+pub(crate) fn refusal_bytes(refusal: &HttpRefusal) -> Vec<u8> {
     let body = format!("{}\n", refusal.why);
     let mut out = head(refusal.status, Some(body.len()), false);
 
@@ -110,8 +108,7 @@ pub fn refusal_bytes(refusal: &HttpRefusal) -> Vec<u8> {
 }
 
 /// Encodes the response to a WebSocket handshake with this key.
-#[must_use]
-pub fn upgrade_bytes(key: &str) -> Vec<u8> {
+pub(crate) fn upgrade_bytes(key: &str) -> Vec<u8> {
     let accept = tungstenite::handshake::derive_accept_key(key.as_bytes());
     format!(
         "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\

@@ -77,8 +77,7 @@ impl RemoteBroker {
     }
 
     /// Passes a request of `origin` to the broker. Blocks until the broker answers or the caller has left.
-    #[must_use]
-    pub fn api_from(
+    pub(crate) fn api_from(
         &self,
         request: ApiRequest,
         origin: &RequestOrigin,
@@ -147,14 +146,12 @@ impl RemoteBroker {
     }
 
     /// Takes the receiver of the updates. Later calls return `None`.
-    #[must_use]
-    pub fn updates(&self) -> Option<Receiver<FeedUpdate>> {
+    pub(crate) fn updates(&self) -> Option<Receiver<FeedUpdate>> {
         self.shared.updates.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
     /// Why there is no link, if there is none.
-    #[must_use]
-    pub fn trouble(&self) -> Option<String> {
+    pub(crate) fn trouble(&self) -> Option<String> {
         (!self.is_connected()).then(|| self.shared.describe_trouble())
     }
 
@@ -167,7 +164,7 @@ impl RemoteBroker {
 
 impl RemoteEnd {
     /// Sets the waker that tells the link's loop of a new call.
-    pub fn wake_by(&self, waker: mio::Waker) {
+    pub(crate) fn wake_by(&self, waker: mio::Waker) {
         *self.shared.waker.lock().unwrap_or_else(PoisonError::into_inner) = Some(waker);
     }
 
@@ -177,7 +174,7 @@ impl RemoteEnd {
     }
 
     /// Sets the reason that is given while the link is down.
-    pub fn trouble(&self, why: &str) {
+    pub(crate) fn trouble(&self, why: &str) {
         why.clone_into(&mut self.shared.trouble.lock().unwrap_or_else(PoisonError::into_inner));
     }
 
@@ -249,9 +246,9 @@ impl BrokerCall {
 }
 
 /// The most calls that wait for the link.
-pub const CALLS_MAX: usize = 64;
+pub(crate) const CALLS_MAX: usize = 64;
 /// The most updates that wait for the live view.
-pub const UPDATES_MAX: usize = 8192;
+pub(crate) const UPDATES_MAX: usize = 8192;
 /// A call waits this many times [`CALL_WAIT`]: one minute.
 const CALL_WAITS: u32 = 240;
 const CALL_WAIT: Duration = Duration::from_millis(250);

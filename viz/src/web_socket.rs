@@ -84,8 +84,7 @@ impl BrowserSocket {
     }
 
     /// Whether messages may be sent. Queue what [`Self::take`] gives before the bytes of a [`text_frame`].
-    #[must_use]
-    pub fn is_open(&self) -> bool {
+    pub(crate) fn is_open(&self) -> bool {
         self.state == WebSocketState::Open
     }
 
@@ -95,7 +94,7 @@ impl BrowserSocket {
     }
 
     /// Closes the socket of a browser that has been silent for too long.
-    pub fn close(&mut self) {
+    pub(crate) fn close(&mut self) {
         self.close_for(CloseCode::Away, "no reply");
     }
 

@@ -205,4 +205,4 @@ impl EnrolmentClient {
 }
 
 /// The time allowed for an enrolment. It takes two round trips, and the broker signs at once.
-pub const ENROL_TIMEOUT: Duration = Duration::from_secs(20);
+pub(crate) const ENROL_TIMEOUT: Duration = Duration::from_secs(20);

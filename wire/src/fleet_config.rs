@@ -27,9 +27,8 @@ pub use pipelines::{DIGEST_WANTS_PIPELINES, PIPELINES};
 use crate::ids::HostId;
 use crate::message::Hello;
 use crate::settings::lists::{append_item, pair};
-use crate::settings::{as_typed, file};
 use crate::settings::{
-    boolean, duration_ms, duration_within, labels, nearest, size_bytes, size_within,
+    as_typed, boolean, duration_ms, duration_within, file, labels, nearest, size_bytes, size_within,
 };
 use crate::shared_sort::SharedSort;
 use std::collections::BTreeMap;
@@ -209,19 +208,6 @@ impl FleetConfig {
     pub fn pipelines(&self) -> &str {
         let found = self.sections.iter().find_map(|section| section.values.get(PIPELINES));
         found.map_or("", String::as_str)
-    }
-
-    /// Returns whether it has pipelines or log settings, which brokers before those cannot read.
-    #[must_use]
-    pub fn configures_logs(&self) -> bool {
-        let mut keys = self.sections.iter().flat_map(|section| section.values.keys());
-        keys.any(|key| key == PIPELINES || key.starts_with("broker.logs."))
-    }
-
-    /// Returns whether any section applies to hosts.
-    #[must_use]
-    pub fn is_about_hosts(&self) -> bool {
-        self.sections.iter().any(|section| section.scope != SectionScope::Brokers)
     }
 }
 
@@ -620,7 +606,7 @@ const HOUR_MS: u64 = 3_600_000;
 /// A hundred years.
 const CENTURY_MS: u64 = 36_500 * 86_400_000;
 /// The maximum size of a configuration's text.
-pub const TEXT_BYTES_MAX: usize = 64 << 10;
+pub(crate) const TEXT_BYTES_MAX: usize = 64 << 10;
 const SECTIONS_MAX: usize = 1_000;
 /// The deepest nesting of tables that any key has.
 const DEPTH_MAX: usize = 3;

@@ -22,10 +22,6 @@ pub struct Seq(pub u64);
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct SchemaId(pub u64);
 
-/// Wall-clock milliseconds since 1970-01-01 UTC.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
-pub struct Millis(pub i64);
-
 impl BootId {
     /// Creates the id of a run that began at `wall_ms` since 1970: 48 bits of that, then 80 of `random`.
     #[must_use]

@@ -1,7 +1,7 @@
 //! Every bound that more than one part relies on.
 
 /// Bytes of a fixed frame header.
-pub const FRAME_HEADER_BYTES: usize = 80;
+pub(crate) const FRAME_HEADER_BYTES: usize = 80;
 /// Bytes of the largest row frame, header included: one ring slot.
 pub const FRAME_BYTES_MAX: usize = 4096;
 /// Columns of one section. A family with more is split into sections `name.1`, `name.2`, …

@@ -50,7 +50,6 @@ mod tls;
 mod transport;
 mod verify;
 
-pub use accept::HANDSHAKES_BEFORE_RETRY;
 pub use alpn::Alpn;
 pub use config::{AcceptConfig, DialMode, LinkConfig, LinkSide};
 pub use endpoint::QuicLink;
@@ -63,7 +62,7 @@ pub use quinn_proto::StreamId;
 pub use slot::ConnId;
 pub use socket::{LinkSocket, OffloadMode, ReceiveTime, SocketConfig, SocketProgress};
 pub use stream::RECV_BYTES;
-pub use transport::{IDLE_TIMEOUT, KEEP_ALIVE};
+pub use transport::IDLE_TIMEOUT;
 
 #[cfg(test)]
 mod tests;

@@ -69,13 +69,13 @@ pub fn thousandths(bits: u8) -> u64 {
 }
 
 /// The name of the scores' series.
-pub const NAME: &str = "strobe_anomaly_score";
+pub(crate) const NAME: &str = "strobe_anomaly_score";
 /// The score from which a column counts as anomalous: one in ten thousand.
 pub const ODD: u8 = 113;
 /// The maximum number of score series per section.
 pub const COLUMNS_MAX: usize = 64;
 /// The metrics that get a score series. Per-CPU metrics are left out.
-pub const HOT: [&str; 31] = [
+pub(crate) const HOT: [&str; 31] = [
     "node_load1",
     "node_procs_running",
     "node_procs_blocked",

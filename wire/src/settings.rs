@@ -12,8 +12,7 @@ mod value;
 
 pub use lists::list_items;
 pub use pasted::as_typed;
-pub use units::prometheus_duration_ms;
-pub use units::{duration_ms, duration_within, size_bytes, size_within};
+pub use units::{duration_ms, duration_within, prometheus_duration_ms, size_bytes, size_within};
 pub use value::SettingSource;
 
 use crate::fleet_config::PIPELINES;

@@ -46,11 +46,6 @@ struct InputSeries {
 }
 
 impl LogReport {
-    /// Returns the uplink's status, or `None` if no log input is configured.
-    pub(crate) fn status(&self) -> Option<LogUplinkStatus> {
-        self.inputs().next().map(|_| self.uplink().clone())
-    }
-
     pub(super) fn counters(&self, kind: LogInputKind) -> Arc<LogCounters> {
         Arc::clone(self.inputs[kind as usize].get_or_init(Arc::default))
     }

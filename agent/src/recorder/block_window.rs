@@ -202,6 +202,7 @@ impl BlockWindow {
         self.lost
     }
 
+    #[cfg(test)]
     pub(super) fn is_idle(&self) -> bool {
         self.transfer.is_none() && self.starts.is_empty()
     }

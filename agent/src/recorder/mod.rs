@@ -26,8 +26,8 @@ pub mod throttle;
 mod top;
 mod trigger;
 
-pub use shipper::BurstShipper;
-pub use trigger::{BurstReason, BurstTrigger};
+pub(crate) use shipper::BurstShipper;
+pub(crate) use trigger::{BurstReason, BurstTrigger};
 
 use crate::sampler::{SamplerConfig, TickTime};
 use crate::schemas::SchemaTableState;
@@ -44,7 +44,7 @@ use trigger::TriggerPolicy;
 
 /// The part of the recorder that samples, on a thread of its own.
 #[derive(Debug)]
-pub struct FlightRecorder {
+pub(crate) struct FlightRecorder {
     hot: HotSampler,
     packer: BurstPacker,
     /// The tag of the block that is being packed.
@@ -61,8 +61,7 @@ pub struct FlightRecorder {
 impl FlightRecorder {
     /// Creates a recorder with a window of `window_ms`, and its other end for the sampler's thread. `clock`
     /// is a monotonic clock in ns.
-    #[must_use]
-    pub fn new(
+    pub(crate) fn new(
         sampler_config: &SamplerConfig,
         window_ms: u64,
         clock: fn() -> u64,
@@ -93,13 +92,12 @@ impl FlightRecorder {
 
     /// Returns whether the host was idle between the last two samples: no busy CPU, no task waiting for
     /// I/O, and no byte through a disk or link.
-    #[must_use]
-    pub fn is_quiet(&self) -> bool {
+    pub(crate) fn is_quiet(&self) -> bool {
         self.hot.is_quiet()
     }
 
     /// Takes a sample.
-    pub fn sample(&mut self, now: TickTime) {
+    pub(crate) fn sample(&mut self, now: TickTime) {
         if self.hot.read(now.boottime_ns) {
             self.change_schema();
         }
@@ -138,7 +136,7 @@ impl FlightRecorder {
     }
 
     /// Reports that the kernel's pressure trigger for `resource` has fired.
-    pub fn on_pressure(&mut self, resource: usize) {
+    pub(crate) fn on_pressure(&mut self, resource: usize) {
         let reasons =
             [BurstReason::CpuPressure, BurstReason::IoPressure, BurstReason::MemoryPressure];
         if let Some(reason) = reasons.get(resource) {
@@ -147,7 +145,7 @@ impl FlightRecorder {
     }
 
     /// Sets whether the kernel watches `resource`. If it does not, the recorder checks the totals itself.
-    pub fn set_watched(&mut self, resource: usize, watched: bool) {
+    pub(crate) fn set_watched(&mut self, resource: usize, watched: bool) {
         self.pressure.set_watched(resource, watched);
     }
 

@@ -14,7 +14,7 @@ use std::path::Path;
 
 /// Watches of the three resources, as far as the kernel allows.
 #[derive(Debug, Default)]
-pub struct PressureWatches([Option<File>; 3]);
+pub(crate) struct PressureWatches([Option<File>; 3]);
 
 /// The fallback, which compares each resource's stall total once a second.
 #[derive(Debug, Default)]
@@ -28,8 +28,7 @@ pub(super) struct PressureTotals {
 
 impl PressureWatches {
     /// Asks the kernel for a watch on each resource.
-    #[must_use]
-    pub fn new(procfs: &Path) -> Self {
+    pub(crate) fn new(procfs: &Path) -> Self {
         let watch = |index: usize| {
             let path = procfs.join("pressure").join(RESOURCES[index]);
             let per_mille = PER_MILLE[index];
@@ -43,12 +42,12 @@ impl PressureWatches {
     }
 
     /// Returns the open watches, each with the index of its resource.
-    pub fn files(&self) -> impl Iterator<Item = (usize, &File)> {
+    pub(crate) fn files(&self) -> impl Iterator<Item = (usize, &File)> {
         self.0.iter().enumerate().filter_map(|(index, file)| Some((index, file.as_ref()?)))
     }
 
     /// Closes a watch that has failed.
-    pub fn close(&mut self, resource: usize) {
+    pub(crate) fn close(&mut self, resource: usize) {
         if let Some(file) = self.0.get_mut(resource) {
             *file = None;
         }

@@ -1,7 +1,7 @@
 //! The sampler's side of the recorder. Each tick it seals one row of statistics and at most
 //! [`BLOCKS_A_TICK`] blocks of a burst, so that the ring always has room for live rows.
 
-use super::block_window::{AFTER_NS, BEGUN_MAX, BlockWindow, BurstStart, lock};
+use super::block_window::{AFTER_NS, BEGUN_MAX, BlockWindow, BurstStart};
 use super::top::{CpuConsumer, TopConsumers, TopSources};
 use super::trigger::{BurstReason, BurstTrigger};
 use crate::sampler::{SectionRow, TickTime};
@@ -15,7 +15,7 @@ use strobe_wire::schema::{Column, ColumnKind, Schema};
 /// Moves the recorder's data into the ring. In each tick, call [`Self::watch`] for every row and then
 /// [`Self::tick`].
 #[derive(Debug)]
-pub struct BurstShipper {
+pub(crate) struct BurstShipper {
     window: Arc<Mutex<BlockWindow>>,
     table: Arc<SchemaTableState>,
     top: TopConsumers,
@@ -49,14 +49,8 @@ impl BurstShipper {
         }
     }
 
-    /// Returns whether all bursts so far have been handed to the ring.
-    #[must_use]
-    pub fn is_idle(&self) -> bool {
-        self.awaiting_top.is_empty() && lock(&self.window).is_idle()
-    }
-
     /// Triggers a burst if `row` shows a high anomaly rate or a new OOM kill.
-    pub fn watch(&mut self, row: &SectionRow<'_>) {
+    pub(crate) fn watch(&mut self, row: &SectionRow<'_>) {
         if row.schema.section == "edge" {
             // The first column of this section is the host's anomaly rate.
             let rate = row.values.first().copied().unwrap_or(0);
@@ -92,7 +86,7 @@ impl BurstShipper {
     }
 
     /// Seals the statistics row and this tick's share of a burst.
-    pub fn tick(&mut self, now: TickTime, sealer: &mut FrameSealer) {
+    pub(crate) fn tick(&mut self, now: TickTime, sealer: &mut FrameSealer) {
         let starts = match self.window.try_lock() {
             Ok(mut window) => {
                 if let Some(row) = window.take_stats() {

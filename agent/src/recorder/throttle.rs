@@ -15,7 +15,7 @@ use std::time::Duration;
 /// The recorder's CPU budget. Call [`Self::step_ns`] after each sample, and [`Self::judge`] whenever
 /// [`Self::is_due`].
 #[derive(Debug)]
-pub struct RecorderThrottle {
+pub(crate) struct RecorderThrottle {
     every_ns: u64,
     slowest_ns: u64,
     /// CPU time that may be used on top of the budget.
@@ -33,8 +33,7 @@ pub struct RecorderThrottle {
 
 impl RecorderThrottle {
     /// Creates a throttle that aims at one sample per `every`.
-    #[must_use]
-    pub fn new(every: Duration) -> Self {
+    pub(crate) fn new(every: Duration) -> Self {
         let every_ns = u64::try_from(every.as_nanos()).unwrap_or(u64::MAX).max(1);
         Self {
             every_ns,
@@ -56,7 +55,7 @@ impl RecorderThrottle {
     }
 
     /// Counts a sample and returns the time until the next, in ns.
-    pub fn step_ns(&mut self, now_ns: u64, is_quiet: bool) -> u64 {
+    pub(crate) fn step_ns(&mut self, now_ns: u64, is_quiet: bool) -> u64 {
         self.samples += 1;
         if !is_quiet {
             self.active_ns = now_ns;
@@ -85,15 +84,14 @@ impl RecorderThrottle {
     }
 
     /// Returns whether it is time to call [`Self::judge`].
-    #[must_use]
-    pub fn is_due(&self, now_ns: u64) -> bool {
+    pub(crate) fn is_due(&self, now_ns: u64) -> bool {
         self.since_ns.saturating_add(WINDOW_NS) <= now_ns
     }
 
     /// Updates credit and cost from `used_ns`, the thread's CPU time. Returns whether samples have become
     /// so much more expensive that it should be logged. The first window, which includes start-up, is
     /// ignored.
-    pub fn judge(&mut self, now_ns: u64, used_ns: u64) -> bool {
+    pub(crate) fn judge(&mut self, now_ns: u64, used_ns: u64) -> bool {
         let passed_ns = now_ns.saturating_sub(std::mem::replace(&mut self.since_ns, now_ns));
         let cost_ns = used_ns.saturating_sub(std::mem::replace(&mut self.used_ns, used_ns));
         let samples = std::mem::take(&mut self.samples);
@@ -127,8 +125,7 @@ impl RecorderThrottle {
     }
 
     /// Describes the current pace for the log.
-    #[must_use]
-    pub fn words(&self) -> String {
+    pub(crate) fn words(&self) -> String {
         let ns = Duration::from_nanos;
         let ms = |interval_ns: u64| format!("{} ms", interval_ns.div_ceil(1_000_000));
         format!(

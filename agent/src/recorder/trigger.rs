@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering::Relaxed;
 /// Why a burst was sent.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u8)]
-pub enum BurstReason {
+pub(crate) enum BurstReason {
     /// A broker asked.
     Request,
     /// SIGUSR2.
@@ -26,7 +26,7 @@ pub enum BurstReason {
 
 /// Lets any thread ask the recorder's thread for a burst.
 #[derive(Clone, Debug, Default)]
-pub struct BurstTrigger(Arc<AtomicU32>);
+pub(crate) struct BurstTrigger(Arc<AtomicU32>);
 
 /// Limits the rate of automatic bursts.
 #[derive(Debug, Default)]
@@ -37,7 +37,7 @@ pub(super) struct TriggerPolicy {
 
 impl BurstReason {
     /// Every reason, in the order of declaration.
-    pub const ALL: [Self; 7] = [
+    pub(crate) const ALL: [Self; 7] = [
         Self::Request,
         Self::Signal,
         Self::Anomaly,
@@ -48,8 +48,7 @@ impl BurstReason {
     ];
 
     /// Returns the reason as a label value.
-    #[must_use]
-    pub fn word(self) -> &'static str {
+    pub(crate) fn word(self) -> &'static str {
         match self {
             Self::Request => "request",
             Self::Signal => "signal",
@@ -68,7 +67,7 @@ impl BurstReason {
 
 impl BurstTrigger {
     /// Asks for a burst. The recorder notices it with its next sample.
-    pub fn fire(&self, reason: BurstReason) {
+    pub(crate) fn fire(&self, reason: BurstReason) {
         // `Relaxed` is enough, because the bit publishes no other data.
         self.0.fetch_or(reason.bit(), Relaxed);
     }

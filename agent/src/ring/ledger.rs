@@ -212,6 +212,7 @@ impl ReadCursor {
     }
 
     /// Tickets read at least once and not released.
+    #[cfg(test)]
     pub(super) fn unreleased(&self) -> u64 {
         self.seen - self.acked
     }

@@ -11,7 +11,7 @@
 
 use super::ledger::SlotLedger;
 use super::sync::AtomicU64;
-use hugepage_config::{MemoryRegion, ObtainedPages, WantedPages};
+use hugepage_config::{MemoryRegion, WantedPages};
 use std::slice;
 use std::sync::atomic::AtomicU8;
 use std::sync::atomic::Ordering::Relaxed;
@@ -80,11 +80,6 @@ impl RingMemory {
             level += 1;
         }
         reserve.levels[self.ledger.index(ticket)].store(level, Relaxed);
-    }
-
-    /// Returns the kind of pages that back the slots.
-    pub(super) fn pages(&self) -> ObtainedPages {
-        self.region.obtained_pages()
     }
 
     /// The whole slot of a claimed ticket.

@@ -34,7 +34,7 @@ mod memory;
 mod sync;
 
 use bytes::Bytes;
-use hugepage_config::{MemoryRegion, ObtainedPages};
+use hugepage_config::MemoryRegion;
 use ledger::{PublishedTicket, ReadCursor};
 use memory::RingMemory;
 use std::fmt;
@@ -189,8 +189,7 @@ impl RingWriter {
     }
 
     /// Returns a view of this ring's progress.
-    #[must_use]
-    pub fn marks(&self) -> RingMarks {
+    pub(crate) fn marks(&self) -> RingMarks {
         RingMarks(Arc::clone(&self.memory))
     }
 }
@@ -203,8 +202,7 @@ impl fmt::Debug for RingMarks {
 
 impl RingMarks {
     /// Slots claimed since the start.
-    #[must_use]
-    pub fn claimed(&self) -> u64 {
+    pub(crate) fn claimed(&self) -> u64 {
         self.0.ledger.claimed()
     }
 
@@ -286,8 +284,8 @@ impl RingReader {
     }
 
     /// Frames read and not released: the retransmission buffer's fill.
-    #[must_use]
-    pub fn unreleased(&self) -> u64 {
+    #[cfg(test)]
+    pub(crate) fn unreleased(&self) -> u64 {
         self.cursor.unreleased()
     }
 
@@ -316,8 +314,8 @@ impl RingReader {
     }
 
     /// Returns how many slots were claimed since the start. A change means that somebody has written.
-    #[must_use]
-    pub fn claimed(&self) -> u64 {
+    #[cfg(test)]
+    pub(crate) fn claimed(&self) -> u64 {
         self.memory.ledger.claimed()
     }
 
@@ -325,12 +323,6 @@ impl RingReader {
     #[must_use]
     pub fn refused(&self) -> u64 {
         self.memory.refused.load(Relaxed)
-    }
-
-    /// Returns the kind of pages that back the slots.
-    #[must_use]
-    pub fn pages(&self) -> ObtainedPages {
-        self.memory.pages()
     }
 }
 

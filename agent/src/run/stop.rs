@@ -85,7 +85,7 @@ impl StopHandle {
     }
 
     /// Stops the agent. It may be called any number of times, from any thread.
-    pub fn stop(&self) {
+    pub(crate) fn stop(&self) {
         // The flag comes first, so that a sampler that sets its timer after this does not wait for it.
         self.0.stopped.store(true, Ordering::SeqCst);
         let at_once = Expiration::OneShot(TimeSpec::from(Duration::from_nanos(1)));

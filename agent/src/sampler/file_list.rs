@@ -5,7 +5,7 @@ use crate::kernel::open_file::FileShape;
 
 /// A file of /proc that the sampler keeps open.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct FileDescription {
+pub(crate) struct FileDescription {
     /// Its path below /proc.
     pub path: &'static str,
     /// How it is read, in words for people.
@@ -15,8 +15,7 @@ pub struct FileDescription {
 }
 
 /// Describes every file that a collector's entry lists, whether or not the collector is enabled.
-#[must_use]
-pub fn describe_files() -> Vec<FileDescription> {
+pub(crate) fn describe_files() -> Vec<FileDescription> {
     let mut files: Vec<FileDescription> = Vec::new();
 
     for collector in in_read_order() {

@@ -39,7 +39,7 @@ pub struct SpoolStats {
 
 /// Reports the counters as `strobe_spool_…` series once the spool has been used.
 #[derive(Debug)]
-pub struct SpoolSection {
+pub(crate) struct SpoolSection {
     counters: Arc<SpoolCounters>,
     table: Arc<SchemaTableState>,
     schema: Option<(Arc<Schema>, SchemaId)>,
@@ -78,13 +78,12 @@ impl SpoolCounters {
 
 impl SpoolSection {
     /// Creates the section. Its schema is published with its first row.
-    #[must_use]
-    pub fn new(counters: Arc<SpoolCounters>, table: Arc<SchemaTableState>) -> Self {
+    pub(crate) fn new(counters: Arc<SpoolCounters>, table: Arc<SchemaTableState>) -> Self {
         Self { counters, table, schema: None }
     }
 
     /// Passes a row to `sink`, if the spool has been used since the agent started.
-    pub fn tick(&mut self, sink: impl FnOnce(SectionRow<'_>)) {
+    pub(crate) fn tick(&mut self, sink: impl FnOnce(SectionRow<'_>)) {
         let now = self.counters.snapshot();
         if now == SpoolStats::default() {
             return;

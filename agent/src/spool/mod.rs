@@ -38,7 +38,8 @@ mod thinning;
 
 pub(crate) use clocks::ClockReading;
 pub use config::SpoolConfig;
-pub use counters::{SpoolCounters, SpoolSection, SpoolStats};
+pub(crate) use counters::SpoolSection;
+pub use counters::{SpoolCounters, SpoolStats};
 pub use item::{SpoolMark, SpooledItem};
 
 use crate::ring::RingReader;
@@ -97,7 +98,7 @@ pub(crate) struct HeldFrame {
 
 impl Spool {
     /// Changes the size limit on disk. Any excess is evicted with the next write.
-    pub fn resize(&mut self, disk_bytes_max: u64) {
+    pub(crate) fn resize(&mut self, disk_bytes_max: u64) {
         self.config.disk_bytes_max = disk_bytes_max;
         if let Some(disk) = &mut self.disk {
             disk.resize(disk_bytes_max);
@@ -163,12 +164,12 @@ impl Spool {
     }
 
     /// Takes the pending warning, for the caller to log.
-    pub fn take_warning(&mut self) -> Option<String> {
+    pub(crate) fn take_warning(&mut self) -> Option<String> {
         self.complaint.take()
     }
 
     /// Moves the ring's frames here if it is half full, or the next tick may not fit. No connection may be reading it.
-    pub fn spill(&mut self, now: Instant, ring: &mut RingReader, table: &SchemaTableState) {
+    pub(crate) fn spill(&mut self, now: Instant, ring: &mut RingReader, table: &SchemaTableState) {
         if ring.needs_emptying() {
             self.keep(ring, table, ring.slots());
             self.flush(now);
@@ -176,7 +177,7 @@ impl Spool {
     }
 
     /// Moves up to `most` of the ring's oldest frames here. No connection may be reading the ring.
-    pub fn keep(&mut self, ring: &mut RingReader, table: &SchemaTableState, most: u64) {
+    pub(crate) fn keep(&mut self, ring: &mut RingReader, table: &SchemaTableState, most: u64) {
         // Frames that were sent but not acknowledged have to be included.
         ring.rewind();
         let mut last = None;
@@ -425,8 +426,7 @@ impl Spool {
 }
 
 /// Returns the loss frame that replaces a row whose schema is no longer known.
-#[must_use]
-pub fn no_schema(of: &FrameHeader) -> Bytes {
+pub(crate) fn no_schema(of: &FrameHeader) -> Bytes {
     LostFrames::of(of, "no_schema").seal(of.host)
 }
 

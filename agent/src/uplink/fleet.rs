@@ -11,7 +11,7 @@ use strobe_wire::message::{ControlMessage, HostQuestionKind, encode};
 
 /// A question that a broker asks about this host.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct BrokerQuestion {
+pub(crate) struct BrokerQuestion {
     /// The id to answer with, or 0 if no answer is expected.
     pub id: u64,
     /// What is being asked.

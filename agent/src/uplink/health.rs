@@ -15,7 +15,7 @@ impl Uplink {
     }
 
     /// Like [`Self::status`], but updates `status` in place to avoid allocation.
-    pub fn show(&self, status: &mut UplinkStatus) {
+    pub(crate) fn show(&self, status: &mut UplinkStatus) {
         // `quiet_ticks` is left alone, because the network loop counts it.
         let mine = &self.status;
         status.broker.clone_from(&mine.broker);
@@ -31,8 +31,7 @@ impl Uplink {
 
     /// Returns whether only live frames and acknowledgements are in flight, and no frame has waited for
     /// `late`.
-    #[must_use]
-    pub fn is_keeping_up(&self, now: Instant, late: Duration) -> bool {
+    pub(crate) fn is_keeping_up(&self, now: Instant, late: Duration) -> bool {
         let streaming = matches!(self.state, UplinkState::Streaming { .. });
         let waited = |sent: &UnackedFrame| now.saturating_duration_since(sent.at);
         let acknowledged = self.unacknowledged.front().is_none_or(|sent| waited(sent) < late);
@@ -48,7 +47,7 @@ impl Uplink {
     }
 
     /// Returns whether a packet was lost since the last call.
-    pub fn has_lost(&mut self, link: &mut QuicLink) -> bool {
+    pub(crate) fn has_lost(&mut self, link: &mut QuicLink) -> bool {
         let traffic = self.conn().and_then(|conn| Some((conn, link.traffic(conn)?.lost)));
         let before = std::mem::replace(&mut self.lost_packets, traffic);
 
@@ -63,8 +62,7 @@ impl Uplink {
     }
 
     /// Returns whether a broker is connected and has acknowledged everything sent.
-    #[must_use]
-    pub fn is_settled(&self) -> bool {
+    pub(crate) fn is_settled(&self) -> bool {
         matches!(self.state, UplinkState::Streaming { .. }) && self.unacknowledged.is_empty()
     }
 }

@@ -15,7 +15,7 @@ impl Uplink {
     }
 
     /// Takes the broker's next question, if any.
-    pub fn next_question(&mut self) -> Option<BrokerQuestion> {
+    pub(crate) fn next_question(&mut self) -> Option<BrokerQuestion> {
         for id in std::mem::take(&mut self.fleet.refused) {
             self.answer(
                 id,

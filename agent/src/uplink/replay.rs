@@ -14,8 +14,7 @@ use std::collections::{HashSet, VecDeque};
 use std::time::{Duration, Instant};
 use strobe_wire::ids::{BootId, SchemaId};
 use strobe_wire::link::{ConnId, QuicLink, ReceiveProgress, StreamId};
-use strobe_wire::message::FrameWriter;
-use strobe_wire::message::{ControlMessage, IncomingMessage, MessageReader, encode};
+use strobe_wire::message::{ControlMessage, FrameWriter, IncomingMessage, MessageReader, encode};
 
 /// The state of the replay stream.
 #[derive(Debug, Default)]

@@ -188,7 +188,7 @@ impl AuditService {
         record.hide_secrets();
         record.shorten();
 
-        self.log.append_record(record.clone()).inspect_err(|why| {
+        self.log.append(record.clone()).inspect_err(|why| {
             self.unwritten.fetch_add(1, Ordering::Relaxed);
             let entry = serde_json::to_string(&record).unwrap_or_default();
             log::error!("cannot write to the audit log: {why}: {entry}");

@@ -17,7 +17,7 @@ use strobe_wire::message::{
 };
 
 /// The socket's name in the state directory.
-pub const NAME: &str = "control.sock";
+pub(crate) const NAME: &str = "control.sock";
 
 /// Asks the broker that runs on the state directory `dir`.
 ///

@@ -25,7 +25,6 @@ mod standalone;
 pub use crate::access::fair_share::share_of;
 pub use crate::access::routes::sign_in::is_sign_in_path;
 pub use crate::hosts::routes::history::PATH as HISTORY;
-pub use crate::http::form::FormParams;
 pub use crate::http::log_paths::{
     CATEGORIZE_PARAM, LOKI_TAIL_PATH, LogRequestKind, TENANT_PARAM, is_elasticsearch_path,
     is_loki_path,
@@ -36,7 +35,7 @@ pub use crate::http::response::ApiOutcome;
 pub use crate::http::time::{moment, moment_ms};
 pub use crate::metrics::routes::bursts::PATH as BURSTS;
 pub use crate::metrics::routes::write::{WRITTEN_HEADERS, is_sample_push};
-pub use standalone::{answer_bursts, answer_history, handle};
+pub use standalone::handle;
 
 #[cfg(test)]
 mod role_tests;

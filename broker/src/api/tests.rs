@@ -122,8 +122,6 @@ fn history_stands_on_one_grid() {
     writer.samples(&[RemoteSeries { labels, samples: samples.to_vec() }]).unwrap();
     writer.commit(NOW_MS).unwrap();
     let post = |body: String| {
-        let request =
-            ApiRequest { method: "POST".into(), body: body.into_bytes(), ..ApiRequest::default() };
         let host = |id| {
             let hello = strobe_wire::message::Hello {
                 instance: "a".into(),
@@ -133,14 +131,14 @@ fn history_stands_on_one_grid() {
             };
             (id == HostId(7)).then(|| HostInfo { hello, ..HostInfo::default() })
         };
-        let answer = answer_history(
+        let limits = QueryLimits::usual();
+        let query = crate::metrics::query_service::QueryContext::new(
             &engine,
-            &QueryLimits::usual(),
-            &request,
-            host,
+            &limits,
             NOW_MS,
             Deadline::never(),
         );
+        let answer = crate::hosts::routes::history::answer(&query, body.as_bytes(), host);
         (answer.status, String::from_utf8(answer.body).unwrap())
     };
     let (host, from, to) = (HostId(7), at(0), at(8));

@@ -5,8 +5,7 @@ use super::ranking::{ChangeRanking, GridSeries, RankedChange};
 use crate::metrics::query_service::QueryContext;
 use std::collections::BTreeMap;
 use strobe_formats::native_histogram::PART_LABEL;
-use strobe_promql::PromQlVersion;
-use strobe_promql::{NAME, QueryError, QueryLimits, QueryOutput, RawSeries};
+use strobe_promql::{NAME, PromQlVersion, QueryError, QueryLimits, QueryOutput, RawSeries};
 use strobe_store::{LabelQuestion, TimeRange};
 
 /// Reads series for one request, and notes what it had to leave out.
@@ -91,7 +90,7 @@ impl<'a> SeriesReader<'a> {
 
         match reason {
             Some(QueryError::Limit { .. } | QueryError::Memory { .. }) => {
-                self.omit(&failed, "too many series or samples")
+                self.omit(&failed, "too many series or samples");
             }
             Some(why) => self.omit(&failed, &why.to_string()),
             None => {}

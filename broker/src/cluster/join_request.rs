@@ -2,8 +2,7 @@
 //! silently drop those that it lacks.
 
 use std::collections::BTreeSet;
-use strobe_cluster::AgreedState;
-use strobe_cluster::kinds;
+use strobe_cluster::{AgreedState, kinds};
 
 /// What a broker says of itself when it asks to join.
 #[derive(Debug)]

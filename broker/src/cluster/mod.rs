@@ -23,7 +23,7 @@ pub(crate) mod links;
 mod peer_names;
 mod plane;
 pub(crate) mod released_join;
-mod report;
+pub(crate) mod report;
 pub(crate) mod run;
 pub(crate) mod secret;
 mod shard_map;
@@ -31,10 +31,7 @@ mod single_node;
 mod standing;
 mod trial_watchdog;
 
-pub use crate::public_paths::in_cluster::findings;
-pub use crate::settings::desired::{
-    Canary, ConfigTrial, DesiredConfig, VersionText, VersionValues,
-};
+pub use crate::settings::desired::{Canary, DesiredConfig};
 pub use plane::{
     ControlPlane, MAIL_MAX, ORDERS_MAX, PeerMessage, PlaneCommand, PlaneEvent, PlaneRequest,
     PlaneResponse, StateVisitor,
@@ -42,7 +39,8 @@ pub use plane::{
 pub(crate) use report::{ClusterProgress, ClusterStatus, MemberStatus};
 pub use report::{ClusterReport, MemberReport};
 pub use shard_map::{ShardMap, ShardOwner};
-pub use single_node::{FILE as ALONE_FILE, SingleNode, load as load_alone};
+pub(crate) use single_node::SingleNode;
+pub use single_node::{FILE as ALONE_FILE, load as load_alone};
 pub(crate) use standing::{RESTORED_MEMBER_FILE, ROLLED_BACK_FILE, note_rollback};
 
 use sha2::{Digest, Sha256};
@@ -68,8 +66,7 @@ impl ConfigVersions {
 }
 
 /// Returns the hash under which a broker's join token is stored.
-#[must_use]
-pub fn join_hash(secret: &[u8]) -> [u8; 32] {
+pub(crate) fn join_hash(secret: &[u8]) -> [u8; 32] {
     // The prefix keeps an agent's token from passing as a join token, which yields the authority's key.
     let mut hash = Sha256::new();
     hash.update(b"strobe cluster join");

@@ -2,47 +2,47 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use serde_json::{Value, json};
+use std::borrow::Cow;
 use strobe_cluster::kinds::members::{self, MemberStage};
 use strobe_cluster::kinds::shards;
 use strobe_cluster::{ClusterNode, NodeIdentity, NodeRole, NodeStatus};
 use strobe_wire::shard::Shard;
 
 /// The control plane's state, as one broker sees it.
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct ClusterProgress {
+#[derive(Debug, Serialize, serde::Deserialize, JsonSchema)]
+pub struct ClusterProgress {
     /// The cluster's id.
-    cluster: String,
+    pub cluster: String,
     /// The id of the broker that answers.
-    broker: u64,
-    term: u64,
-    leader: Option<u64>,
+    pub broker: u64,
+    pub term: u64,
+    pub leader: Option<u64>,
     /// Whether this broker has left the cluster.
-    left: bool,
-    committed: u64,
-    applied: u64,
-    messages_refused: u64,
-    messages_dropped: u64,
+    pub left: bool,
+    pub committed: u64,
+    pub applied: u64,
+    pub messages_refused: u64,
+    pub messages_dropped: u64,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct ClusterStatus {
+#[derive(Debug, Serialize, serde::Deserialize, JsonSchema)]
+pub struct ClusterStatus {
     #[serde(flatten)]
-    pub(crate) progress: ClusterProgress,
-    pub(crate) members: Vec<MemberStatus>,
+    pub progress: ClusterProgress,
+    pub members: Vec<MemberStatus>,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct MemberStatus {
-    pub(crate) id: u64,
-    address: String,
+#[derive(Debug, Serialize, serde::Deserialize, JsonSchema)]
+pub struct MemberStatus {
+    pub id: u64,
+    pub address: String,
     #[schemars(extend("enum" = ["learner", "voter", "draining", "left"]))]
-    stage: &'static str,
-    down: bool,
+    pub stage: Cow<'static, str>,
+    pub down: bool,
     /// How many shards it owns.
-    shards: usize,
-    leader: bool,
-    me: bool,
+    pub shards: usize,
+    pub leader: bool,
+    pub me: bool,
 }
 
 /// One broker's view of the cluster.
@@ -138,17 +138,11 @@ impl ClusterReport {
         }
     }
 
-    /// The report as JSON for programs.
-    #[must_use]
-    pub fn json(&self) -> Value {
-        json!(self.status())
-    }
-
     pub(crate) fn status(&self) -> ClusterStatus {
         let member = |report: &MemberReport| MemberStatus {
             id: report.id,
             address: report.address.clone(),
-            stage: stage_name(report.stage),
+            stage: stage_name(report.stage).into(),
             down: report.down,
             shards: report.shards,
             leader: self.leader == Some(report.id),

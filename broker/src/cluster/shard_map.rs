@@ -68,14 +68,13 @@ impl ShardMap {
     }
 
     /// Each shard that somebody owns.
-    pub fn owned(&self) -> impl Iterator<Item = (usize, ShardOwner)> {
+    pub(crate) fn owned(&self) -> impl Iterator<Item = (usize, ShardOwner)> {
         let of = |(shard, owner): (usize, &Option<ShardOwner>)| owner.map(|o| (shard, o));
         self.owners.iter().enumerate().filter_map(of)
     }
 
     /// Returns a member's address.
-    #[must_use]
-    pub fn address(&self, broker: u64) -> Option<&str> {
+    pub(crate) fn address(&self, broker: u64) -> Option<&str> {
         let known = self.addresses.iter().find(|(id, _)| *id == broker);
         known.map(|(_, address)| address.as_str())
     }

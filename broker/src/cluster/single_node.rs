@@ -24,7 +24,7 @@ use strobe_wire::pki::write_private;
 
 /// The agreed state of a broker outside any cluster.
 #[derive(Debug)]
-pub struct SingleNode {
+pub(crate) struct SingleNode {
     dir: PathBuf,
     state: AgreedState,
     log: CommandLog,
@@ -70,7 +70,7 @@ impl SingleNode {
     ///
     /// # Errors
     /// It cannot be read, or is damaged.
-    pub fn open(dir: &Path, now: Instant) -> Result<Self, String> {
+    pub(crate) fn open(dir: &Path, now: Instant) -> Result<Self, String> {
         let mut state = load_image(dir)?;
         let image_bytes = state.image().len();
         let log = CommandLog::replay(dir, &mut state)?;
@@ -97,13 +97,12 @@ impl SingleNode {
     }
 
     /// When [`Self::on_timeout`] wants to be called at the latest.
-    #[must_use]
-    pub fn timeout(&self) -> Instant {
+    pub(crate) fn timeout(&self) -> Instant {
         self.check_at
     }
 
     /// Handles one command. Those that only make sense in a cluster are ignored.
-    pub fn take(&mut self, command: PlaneCommand) {
+    pub(crate) fn take(&mut self, command: PlaneCommand) {
         match command {
             PlaneCommand::Ask(PlaneRequest::Read(request), reply) => {
                 // Without other brokers, the local state is always current.
@@ -138,7 +137,7 @@ impl SingleNode {
     }
 
     /// Ends a configuration trial that has run for too long.
-    pub fn on_timeout(&mut self, now: Instant) {
+    pub(crate) fn on_timeout(&mut self, now: Instant) {
         if now < self.check_at {
             return;
         }
@@ -151,7 +150,7 @@ impl SingleNode {
     }
 
     /// Returns the next event for the network loop.
-    pub fn poll(&mut self) -> Option<PlaneEvent> {
+    pub(crate) fn poll(&mut self) -> Option<PlaneEvent> {
         self.events.pop_front()
     }
 

@@ -9,8 +9,7 @@
 
 use super::error::HoldingError;
 use super::service::CopyService;
-use crate::cluster::RESTORED_MEMBER_FILE;
-use crate::cluster::{ROLLED_BACK_FILE, note_rollback};
+use crate::cluster::{RESTORED_MEMBER_FILE, ROLLED_BACK_FILE, note_rollback};
 use crate::system::broker_health::BrokerFault;
 use crate::system::clock::{elapsed_ms, monotonic, sleep_until, wall_ms};
 use std::collections::BTreeSet;

@@ -148,7 +148,7 @@ impl CopyService {
 
         let OpenedCopy { samples, logs, push_keys, keys } = OpenedCopy::open(&self.parts, dir)?;
         if let Some(path) = samples.store.unopened_segment() {
-            return Err(HoldingError::Unreadable(path.to_owned()));
+            return Err(HoldingError::Unreadable(path));
         }
         Ok(StandIn {
             queries: self.queries.for_store(samples.store),

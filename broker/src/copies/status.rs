@@ -9,35 +9,35 @@ use strobe_cluster::kinds::copies::CopyStage;
 /// The state of one broker's second copy, and of the copies that it holds.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(default)]
-pub(crate) struct CopyStatus {
+pub struct CopyStatus {
     /// Why it makes no copy, if that is as configured.
-    pub(crate) off: Option<String>,
+    pub off: Option<String>,
     /// The broker that it copies its data to.
-    pub(crate) partner: Option<u64>,
+    pub partner: Option<u64>,
     /// Whether that broker has all of its data, apart from the last seconds.
-    pub(crate) is_complete: bool,
+    pub is_complete: bool,
     /// Whether acknowledgements wait for the partner.
-    pub(crate) is_required: bool,
+    pub is_required: bool,
     /// The size of its own samples and logs.
-    pub(crate) own_bytes: u64,
+    pub own_bytes: u64,
     /// About how much of that no other running broker has.
-    pub(crate) single_bytes: u64,
+    pub single_bytes: u64,
     /// How long ago the partner last had everything.
-    pub(crate) lag_s: u64,
+    pub lag_s: u64,
     /// What keeps the copy from catching up.
-    pub(crate) problem: Option<String>,
+    pub problem: Option<String>,
     /// The size of other brokers' copies on its disk.
-    pub(crate) held_bytes: u64,
+    pub held_bytes: u64,
     /// How much more of them fits.
-    pub(crate) room_bytes: u64,
+    pub room_bytes: u64,
     /// The brokers whose data it is recovering.
-    pub(crate) recovering: Vec<u64>,
+    pub recovering: Vec<u64>,
     /// Why it cannot open or recover a copy that it holds.
-    pub(crate) held_problem: Option<String>,
+    pub held_problem: Option<String>,
     /// Files that were found damaged on one side and repaired, since it started.
-    pub(crate) repaired_files: u64,
+    pub repaired_files: u64,
     /// Files that were found damaged on both sides, since it started.
-    pub(crate) damaged_files: u64,
+    pub damaged_files: u64,
 }
 
 impl CopyService {

@@ -63,12 +63,12 @@ impl DashboardFile {
         if bytes.len() > FILE_BYTES_MAX {
             return Err(DashboardFileError::TooLarge);
         }
-        Self::decode(bytes)
+        Self::decode(&bytes)
     }
 
-    pub(super) fn decode(bytes: Vec<u8>) -> Result<Self, DashboardFileError> {
+    pub(super) fn decode(bytes: &[u8]) -> Result<Self, DashboardFileError> {
         Self::parse(
-            &text_file::decode(&bytes)
+            &text_file::decode(bytes)
                 .map_err(|why| DashboardFileError::Unreadable(why.to_string()))?,
         )
     }

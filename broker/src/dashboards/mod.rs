@@ -14,7 +14,7 @@ pub(crate) mod json_text;
 pub(crate) mod keys;
 pub(crate) mod paths;
 mod provisioning;
-mod routes;
+pub(crate) mod routes;
 mod run;
 mod service;
 mod table;

@@ -90,25 +90,25 @@ struct DashboardRestore {
     base_version: u64,
 }
 
-#[derive(Serialize, JsonSchema)]
-struct DashboardList {
-    dashboards: Vec<DashboardSummary>,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct DashboardList {
+    pub dashboards: Vec<DashboardSummary>,
     /// The provisioned files that this broker could not load.
-    errors: Vec<String>,
+    pub errors: Vec<String>,
     /// Whether the requester may create dashboards.
-    can_edit: bool,
+    pub can_edit: bool,
 }
 
-#[derive(Serialize, JsonSchema)]
-struct DashboardSummary {
-    uid: String,
-    title: String,
-    folder: String,
-    tags: Vec<String>,
-    version: u64,
-    updated_ms: i64,
-    updated_by: String,
-    is_provisioned: bool,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct DashboardSummary {
+    pub uid: String,
+    pub title: String,
+    pub folder: String,
+    pub tags: Vec<String>,
+    pub version: u64,
+    pub updated_ms: i64,
+    pub updated_by: String,
+    pub is_provisioned: bool,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -130,10 +130,10 @@ struct DashboardHistory {
     versions: Vec<DashboardVersion>,
 }
 
-#[derive(Serialize, JsonSchema)]
-struct SavedDashboard {
-    uid: String,
-    version: u64,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct SavedDashboard {
+    pub uid: String,
+    pub version: u64,
 }
 
 #[rustfmt::skip] // The first line of an entry is a row of the table, even if it is a little long.
@@ -241,7 +241,7 @@ fn import(
 ) -> Result<Json<SavedDashboard>, ServiceError> {
     let file = match decode_json(&call.request.body) {
         Ok(DashboardText { text }) => DashboardFile::parse(&text),
-        Err(_) => DashboardFile::decode(call.request.body.clone()),
+        Err(_) => DashboardFile::decode(&call.request.body),
     };
     let file = file.map_err(ServiceError::invalid)?;
 

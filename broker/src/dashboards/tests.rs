@@ -83,7 +83,7 @@ fn every_form_of_a_file_gives_the_same_text() {
             .into(),
     ];
     for form in forms {
-        assert_eq!(DashboardFile::decode(form).unwrap().json, MODEL);
+        assert_eq!(DashboardFile::decode(&form).unwrap().json, MODEL);
     }
 }
 

@@ -60,7 +60,7 @@ pub struct CertificateCounts {
 
 /// What to do about a connection whose certificate is due.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum RenewalAction {
+pub(crate) enum RenewalAction {
     /// Send `RenewDue`.
     Ask,
     /// Close the connection: its certificate has expired.
@@ -69,7 +69,7 @@ pub enum RenewalAction {
 
 /// A watched certificate whose timer has fired.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct DueRenewal<P> {
+pub(crate) struct DueRenewal<P> {
     /// The stream that was passed to [`CertificateIssuer::watch`].
     pub holder: P,
     /// What to do on it.
@@ -138,7 +138,7 @@ impl<P: Copy + Ord + Hash> CertificateIssuer<P> {
     }
 
     /// Switches to a cluster's authority, and to this broker's id in that cluster.
-    pub fn enter_cluster(&mut self, authority: Arc<CertificateAuthority>, name: HostId) {
+    pub(crate) fn enter_cluster(&mut self, authority: Arc<CertificateAuthority>, name: HostId) {
         (self.authority, self.name) = (authority, name);
 
         // Peers identify a broker by its certificate, so a new one is due at once, unless `keep_own` was
@@ -148,20 +148,14 @@ impl<P: Copy + Ord + Hash> CertificateIssuer<P> {
         }
     }
 
-    /// Returns how long a new certificate is valid.
-    #[must_use]
-    pub fn life_s(&self) -> u64 {
-        self.life_s
-    }
-
     /// Counts a connection that was closed because its certificate was revoked.
-    pub fn count_revoked(&mut self) {
+    pub(crate) fn count_revoked(&mut self) {
         self.counts.revoked += 1;
     }
 
     /// Redeems a token and returns `Enrolled` or `Refused`. The token is used up on disk before anything is
     /// signed.
-    pub fn enrol(
+    pub(crate) fn enrol(
         &mut self,
         registry: &HostRegistry,
         request: &EnrolmentRequest,
@@ -180,7 +174,7 @@ impl<P: Copy + Ord + Hash> CertificateIssuer<P> {
     }
 
     /// Like [`Self::enrol`], for a token that the cluster has already redeemed.
-    pub fn grant(
+    pub(crate) fn grant(
         &mut self,
         registry: &HostRegistry,
         request: &EnrolmentRequest,
@@ -199,7 +193,7 @@ impl<P: Copy + Ord + Hash> CertificateIssuer<P> {
     }
 
     /// Counts a refused enrolment.
-    pub fn count_refused(&mut self) {
+    pub(crate) fn count_refused(&mut self) {
         self.counts.enrolments_refused += 1;
     }
 
@@ -237,7 +231,7 @@ impl<P: Copy + Ord + Hash> CertificateIssuer<P> {
     }
 
     /// Returns the next holder that needs attention. Call it until it returns `None`.
-    pub fn poll_due(&mut self, now_s: u64) -> Option<DueRenewal<P>> {
+    pub(crate) fn poll_due(&mut self, now_s: u64) -> Option<DueRenewal<P>> {
         let (_, holder) = *self.timers.first().filter(|(at_s, _)| *at_s <= now_s)?;
         self.timers.pop_first();
         let watched = self.watched.get_mut(&holder)?;
@@ -258,7 +252,7 @@ impl<P: Copy + Ord + Hash> CertificateIssuer<P> {
     ///
     /// # Errors
     /// Nobody asked, or the request is malformed.
-    pub fn renew(
+    pub(crate) fn renew(
         &mut self,
         holder: P,
         csr: &[u8],

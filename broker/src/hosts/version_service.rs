@@ -14,13 +14,13 @@ use std::net::IpAddr;
 use strobe_wire::ids::HostId;
 
 /// Which version of the fleet's configuration a host runs.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
-pub(crate) struct HostConfigStatus {
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct HostConfigStatus {
     #[serde(flatten)]
-    pub(crate) running: RunningConfig,
+    pub running: RunningConfig,
     /// The version that it should run.
-    pub(crate) wanted: Option<u64>,
-    pub(crate) lags: bool,
+    pub wanted: Option<u64>,
+    pub lags: bool,
 }
 
 /// Reports what runs here, and merges that with the reports of the other brokers.

@@ -14,7 +14,7 @@ use strobe_wire::foreign;
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize, schemars::JsonSchema,
 )]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum AccountRole {
+pub enum AccountRole {
     Writer,
     Viewer,
     Operator,

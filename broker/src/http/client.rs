@@ -41,15 +41,6 @@ use ureq::config::ConfigBuilder;
 use ureq::http::Uri;
 use ureq::typestate::AgentScope;
 
-/// Returns an HTTP client that trusts `roots`, and uses neither a proxy nor redirects.
-#[must_use]
-pub fn direct_http_agent(
-    options: ConfigBuilder<AgentScope>,
-    roots: Vec<CertificateDer<'static>>,
-) -> Agent {
-    HttpRoute::new(None, Some(TlsSettings::trusting(roots))).into_agent(options)
-}
-
 /// Like [`direct_http_agent`], but it keeps its connections open between requests.
 #[must_use]
 pub fn pooling_http_agent(
@@ -144,8 +135,7 @@ pub(crate) fn parse_url(url: &str) -> Result<Uri, RequestError> {
         false => encode_component(&next.to_string()),
     };
     let uri = url.chars().map(encode).collect::<String>().parse::<Uri>().ok();
-    uri.filter(|uri| matches!(uri.scheme_str(), Some("http" | "https")))
-        .ok_or_else(|| RequestError::BadUrl)
+    uri.filter(|uri| matches!(uri.scheme_str(), Some("http" | "https"))).ok_or(RequestError::BadUrl)
 }
 
 /// Writes an object as the body of a form, or as a query.

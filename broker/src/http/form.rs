@@ -6,7 +6,7 @@ use strobe_wire::message::ApiRequest;
 
 /// Decoded parameters, in order.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct FormParams {
+pub(crate) struct FormParams {
     pairs: Vec<(String, String)>,
 }
 
@@ -20,7 +20,7 @@ impl FormParams {
     ///
     /// # Errors
     /// The body is no form, a parameter is malformed, or there are too many.
-    pub fn of(request: &ApiRequest) -> Result<Self, String> {
+    pub(crate) fn of(request: &ApiRequest) -> Result<Self, String> {
         let mut form = Self::default();
 
         // The media type may be followed by a charset.
@@ -46,14 +46,13 @@ impl FormParams {
     }
 
     /// Returns the first value of a parameter, unless that is empty.
-    #[must_use]
-    pub fn optional(&self, name: &str) -> Option<&str> {
+    pub(crate) fn optional(&self, name: &str) -> Option<&str> {
         let pair = self.pairs.iter().find(|pair| pair.0 == name)?;
         Some(pair.1.as_str()).filter(|value| !value.is_empty())
     }
 
     /// Returns all values of a parameter, in order.
-    pub fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
+    pub(crate) fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
         self.pairs.iter().filter(move |pair| pair.0 == name).map(|pair| pair.1.as_str())
     }
 

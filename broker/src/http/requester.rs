@@ -46,8 +46,7 @@ pub enum RequesterRole {
 
 impl Requester {
     /// Makes a requester of whom nothing is known.
-    #[must_use]
-    pub fn anonymous() -> Self {
+    pub(crate) fn anonymous() -> Self {
         Self::default()
     }
 
@@ -94,14 +93,12 @@ impl Requester {
     }
 
     /// Sets a name that the door has verified. It gives no rights.
-    #[must_use]
-    pub fn with_identity(self, identity: Option<String>) -> Self {
+    pub(crate) fn with_identity(self, identity: Option<String>) -> Self {
         Self { identity, ..self }
     }
 
     /// Sets the address from which the client has connected.
-    #[must_use]
-    pub fn with_address(mut self, address: Option<SocketAddr>) -> Self {
+    pub(crate) fn with_address(mut self, address: Option<SocketAddr>) -> Self {
         Arc::make_mut(&mut self.origin).address =
             address.map(|at| at.to_string()).unwrap_or_default();
         self
@@ -113,22 +110,20 @@ impl Requester {
     }
 
     /// Sets the value of the request's `Authorization` header.
-    #[must_use]
-    pub fn with_authorization(mut self, value: Option<String>) -> Self {
+    pub(crate) fn with_authorization(mut self, value: Option<String>) -> Self {
         Arc::make_mut(&mut self.origin).authorization = value.unwrap_or_default();
         self
     }
 
     /// Sets the value of the request's `Cookie` header.
-    #[must_use]
-    pub fn with_cookie(mut self, value: Option<String>) -> Self {
+    #[cfg(test)]
+    pub(crate) fn with_cookie(mut self, value: Option<String>) -> Self {
         Arc::make_mut(&mut self.origin).cookie = value.unwrap_or_default();
         self
     }
 
     /// Returns the role, which decides what may be called.
-    #[must_use]
-    pub fn role(&self) -> RequesterRole {
+    pub(crate) fn role(&self) -> RequesterRole {
         self.role
     }
 
@@ -139,20 +134,17 @@ impl Requester {
     }
 
     /// Returns the address from which the client has connected, if it is known.
-    #[must_use]
-    pub fn address(&self) -> Option<SocketAddr> {
+    pub(crate) fn address(&self) -> Option<SocketAddr> {
         self.origin.address.parse().ok()
     }
 
     /// Returns the `Authorization` header. It is a secret: never log it, or put it into an answer.
-    #[must_use]
-    pub fn authorization(&self) -> Option<&str> {
+    pub(crate) fn authorization(&self) -> Option<&str> {
         Some(self.origin.authorization.as_str()).filter(|header| !header.is_empty())
     }
 
     /// Returns the `Cookie` header. It is a secret: never log it, or put it into an answer.
-    #[must_use]
-    pub fn cookie(&self) -> Option<&str> {
+    pub(crate) fn cookie(&self) -> Option<&str> {
         Some(self.origin.cookie.as_str()).filter(|header| !header.is_empty())
     }
 

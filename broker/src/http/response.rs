@@ -5,8 +5,7 @@ use super::query_error::ApiError;
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
-use strobe_promql::MemoryShortage;
-use strobe_promql::{QueryError, QueryLimits};
+use strobe_promql::{MemoryShortage, QueryError, QueryLimits};
 use strobe_store::{RemoteSeries, StoreError};
 use strobe_wire::message::ApiResponse;
 
@@ -39,7 +38,6 @@ enum ErrorStatus {
 }
 
 /// Returns the response to [`ApiOutcome::Write`]: that the samples are durable, or why they are not.
-#[must_use]
 pub(crate) fn written(result: Result<(), impl std::fmt::Display>) -> ApiResponse {
     match result {
         Ok(()) => no_content(),

@@ -5,8 +5,7 @@ use crate::peers::{LOG_QUERY_PATH, PeerQuery, PeerWatch};
 use std::ops::Range;
 use strobe_logql::{LogPeers, PeerMessage, PeerReply};
 use strobe_promql::Deadline;
-use strobe_store::NamedBroker;
-use strobe_store::TimeRange;
+use strobe_store::{NamedBroker, TimeRange};
 use strobe_wire::message::ApiResponse;
 
 /// The other brokers, for one request.

@@ -84,8 +84,7 @@ struct QueuedUpdates {
 impl LiveFeed {
     /// Subscribes to the whole fleet, beginning with `hosts` and every known schema. `wake` is called
     /// whenever the queue stops being empty.
-    #[must_use]
-    pub fn subscribe(
+    pub(crate) fn subscribe(
         &self,
         hosts: Vec<HostInfo>,
         wake: Option<Box<dyn Fn() + Send + Sync>>,
@@ -98,8 +97,7 @@ impl LiveFeed {
     }
 
     /// Subscribes to what agents deliver to this broker, beginning with its own `hosts`.
-    #[must_use]
-    pub fn subscribe_own(&self, hosts: Vec<HostInfo>) -> Subscription {
+    pub(crate) fn subscribe_own(&self, hosts: Vec<HostInfo>) -> Subscription {
         self.subscribe_to(FeedScope::Own, hosts, None)
     }
 
@@ -160,12 +158,12 @@ impl LiveFeed {
     }
 
     /// Publishes updates from another broker to dashboards only, so that they do not circulate.
-    pub fn publish_elsewhere(&self, updates: &[FeedUpdate]) {
+    pub(crate) fn publish_elsewhere(&self, updates: &[FeedUpdate]) {
         self.lock().push(updates, |scope| scope == FeedScope::Fleet);
     }
 
     /// Remembers and publishes the record of a host that is, or was, at another broker.
-    pub fn host_elsewhere(&self, info: HostInfo) {
+    pub(crate) fn host_elsewhere(&self, info: HostInfo) {
         let mut state = self.lock();
         let host = info.hello.host;
         if HOSTS_MAX <= state.elsewhere.len() && !state.elsewhere.contains_key(&host) {
@@ -176,8 +174,7 @@ impl LiveFeed {
     }
 
     /// Whether anyone listens to the whole fleet.
-    #[must_use]
-    pub fn is_watched(&self) -> bool {
+    pub(crate) fn is_watched(&self) -> bool {
         self.dashboard_count() > 0
     }
 
@@ -197,13 +194,12 @@ impl LiveFeed {
     }
 
     /// Whether anyone listens.
-    #[must_use]
-    pub fn is_heard(&self) -> bool {
+    pub(crate) fn is_heard(&self) -> bool {
         self.lock().queues.iter().any(|queue| queue.strong_count() != 0)
     }
 
     /// Tells all subscribers that no more updates will come.
-    pub fn close(&self) {
+    pub(crate) fn close(&self) {
         for queue in self.lock().queues.iter().filter_map(Weak::upgrade) {
             queue.lock().closed = true;
             queue.ready.notify_all();
@@ -239,8 +235,7 @@ impl Subscription {
     }
 
     /// The next update, if there is one.
-    #[must_use]
-    pub fn try_recv(&self) -> Option<FeedUpdate> {
+    pub(crate) fn try_recv(&self) -> Option<FeedUpdate> {
         self.queue.lock().pop()
     }
 

@@ -7,16 +7,15 @@ use strobe_formats::remote_write as format;
 use strobe_formats::remote_write::{
     MalformedProtobuf, RawSeries, WriteBodyError, WrittenLabel, WrittenSample, WrittenSeries,
 };
-use strobe_store::RemoteSeries;
-use strobe_store::Store;
-use strobe_wire::limits::{TIME_AHEAD_MAX_MS, TIME_BEHIND_MAX_MS};
+use strobe_store::{RemoteSeries, Store};
+use strobe_wire::limits::TIME_AHEAD_MAX_MS;
 use strobe_wire::message::ApiResponse;
 use strobe_wire::schema::Labels;
 
 pub use strobe_formats::remote_write::{RefusalReason, TimeBounds, WriteTally};
 
 /// The most bytes that a request may have once it is decompressed.
-pub const BODY_BYTES_MAX: usize = 32 << 20;
+pub(crate) const BODY_BYTES_MAX: usize = 32 << 20;
 
 /// What of a request can be stored, and what became of the rest.
 #[derive(Clone, PartialEq, Debug)]
@@ -50,7 +49,7 @@ pub enum RemoteWriteError {
 ///
 /// # Errors
 /// The body is no remote-write message. Nothing of it is kept.
-pub fn receive(body: &[u8], times: TimeBounds) -> Result<ReceivedWrite, RemoteWriteError> {
+pub(crate) fn receive(body: &[u8], times: TimeBounds) -> Result<ReceivedWrite, RemoteWriteError> {
     receive_into(body, times, DecodedSeries::new())
 }
 
@@ -153,24 +152,6 @@ pub fn decode(body: &[u8]) -> Result<Vec<RemoteSeries>, RemoteWriteError> {
     }
 }
 
-/// Removes the samples that [`decode`] accepts but that a frame could not have either: those of more than a
-/// week ago, or more than ten minutes ahead. Returns how many it removed.
-pub fn keep_in_time(series: &mut Vec<RemoteSeries>, now_ms: i64) -> u64 {
-    let mut refused = 0;
-    series.retain_mut(|one| {
-        let before = one.samples.len();
-        one.samples.retain(|(at_ms, _)| {
-            let ahead_ms = at_ms.saturating_sub(now_ms);
-            (-TIME_BEHIND_MAX_MS..=TIME_AHEAD_MAX_MS).contains(&ahead_ms)
-        });
-        refused += u64::try_from(before - one.samples.len()).unwrap_or(0);
-
-        // A series is dropped only if it lost its samples here, not if it came without any.
-        !one.samples.is_empty() || before == 0
-    });
-    refused
-}
-
 /// Encodes series as a request's body (for tests and for sending on).
 #[must_use]
 pub fn encode(series: &[RemoteSeries]) -> Vec<u8> {
@@ -209,21 +190,6 @@ mod tests {
         let sent = RemoteSeries { samples: vec![(1, stale)], ..series(&[("__name__", "up")]) };
         let got = decode(&encode(&[sent])).unwrap();
         assert_eq!(got[0].samples[0].1.to_bits(), stale.to_bits());
-    }
-
-    /// A sample of 1970 would keep the housekeeping busy with rollups of every hour since.
-    #[test]
-    fn samples_far_off_are_left_out() {
-        const NOW: i64 = 1_700_000_000_000;
-        let times = [0, i64::MIN, NOW - TIME_BEHIND_MAX_MS - 1, NOW, NOW + 600_001, i64::MAX];
-        let one = series(&[("__name__", "up")]);
-        let of = |times: &[i64]| RemoteSeries {
-            samples: times.iter().map(|at| (*at, 1.0)).collect(),
-            ..one.clone()
-        };
-        let mut all = vec![of(&times), of(&[5]), of(&[NOW - TIME_BEHIND_MAX_MS])];
-        assert_eq!(keep_in_time(&mut all, NOW), 6);
-        assert_eq!(all, [of(&[NOW]), of(&[NOW - TIME_BEHIND_MAX_MS])]);
     }
 
     /// A body of 32 MiB with many short labels takes 450 MB if it is decoded whole.

@@ -15,8 +15,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, TryRecvError, sync_channel};
 use std::time::Duration;
 use strobe_cluster::StorageRoom;
-use strobe_store::Durability;
-use strobe_store::{RemoteSeries, SampleBatch, StoreError};
+use strobe_store::{Durability, RemoteSeries, SampleBatch, StoreError};
 use strobe_wire::schema::Labels;
 
 #[derive(Debug, Default)]

@@ -21,10 +21,9 @@ use std::ops::Range;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 use strobe_formats::remote_write::builder::MessageBuilder;
-use strobe_formats::remote_write::histograms;
 use strobe_formats::remote_write::{
     MalformedProtobuf, RawSeries, WriteBodyError, WrittenLabel, WrittenSample, WrittenSeries,
-    visit_raw_series,
+    histograms, visit_raw_series,
 };
 use strobe_promql::LabelScope;
 use strobe_store::{RemoteSeries, SampleBatch, Store};

@@ -14,8 +14,7 @@ use super::remote_write::{RemoteWriteError, encode};
 use super::series_intake::WriteOrigin;
 use super::series_limits::SeriesSender;
 use crate::cluster::ShardMap;
-use crate::http::response::no_content;
-use crate::http::response::{text_with_status, written};
+use crate::http::response::{no_content, text_with_status, written};
 use crate::metrics::write_error::WriteError;
 use crate::peers::PeerClient;
 use crate::system::clock::{elapsed_ms, monotonic, wall_ms};
@@ -282,7 +281,7 @@ fn fits_remote_write(labels: &Labels) -> bool {
 fn combine(responses: BTreeMap<u64, ApiResponse>) -> ApiResponse {
     let status = responses.values().map(|response| response.status).max().unwrap_or(204);
     if status == 204 || responses.len() == 1 {
-        return responses.into_values().next().unwrap_or_else(|| no_content());
+        return responses.into_values().next().unwrap_or_else(no_content);
     }
     let worst = responses.iter().filter(|(_, response)| response.status == status);
     let texts: Vec<String> = worst

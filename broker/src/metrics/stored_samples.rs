@@ -4,7 +4,7 @@ use crate::peers::PeerClient;
 use crate::system::clock::with_deadline;
 use std::collections::{BTreeMap, BTreeSet};
 use strobe_formats::remote_write::WrittenLabel;
-use strobe_promql::{LabelScope, PeerSelection, PeerSelectionResult, PeerSelector};
+use strobe_promql::{LabelScope, PeerSelection, PeerSelector};
 use strobe_store::{LabelMatcher, MatchOp, PageDepth, ScanBuffers, ScanLimits, Store, TimeRange};
 use strobe_wire::schema::Labels;
 
@@ -49,13 +49,13 @@ impl StoredSamples<'_> {
             let depth = PageDepth::Samples(None);
             let selection = PeerSelection { matchers, range, depth, limits: LIMITS, labels: None };
             match with_deadline(TIMEOUT_MS, |deadline| peers.select(selection, &store, deadline)) {
-                Ok(PeerSelectionResult::All(parts)) => {
+                Ok(parts) => {
                     range.start_ms =
                         range.start_ms.max(store.levels_from(range, Some(&parts)).raw_ms);
                     has_silent_member = peers.has_silent_member();
                     store = store.with(parts);
                 }
-                Ok(PeerSelectionResult::Coarser(_)) | Err(_) => has_silent_member = true,
+                Err(_) => has_silent_member = true,
             }
         }
 

@@ -10,14 +10,12 @@ use super::point_claims::PointClaims;
 use super::remote_write::{RemoteWriteError, WriteTally, partial_refusal, time_bounds};
 use super::scrape_buffer::ScrapeBuffer;
 use super::series_intake::{AdmittedWrite, IntakeError, SeriesIntake, WriteOrigin};
-use super::series_limits::SeriesSender;
-use super::series_limits::{SeriesCounts, SeriesRefusal};
+use super::series_limits::{SeriesCounts, SeriesRefusal, SeriesSender};
 use super::series_owners::{OwnPart, PEER_DELTAS_PATH, PEER_WRITE_PATH, SeriesOwners};
 use super::stored_samples::StoredSamples;
 use super::unnamed_processes::UnnamedProcesses;
 use super::writer::{HandoverCommand, WriteCommand};
-use crate::http::response::no_content;
-use crate::http::response::{text_with_status, written};
+use crate::http::response::{no_content, text_with_status, written};
 use crate::metrics::write_error::WriteError;
 use crate::metrics::writer::WriterInput;
 use crate::parts::BrokerParts;
@@ -375,7 +373,7 @@ pub(super) fn join_responses(responses: impl Iterator<Item = ApiResponse>) -> Ap
         }
     }
     if refusals.is_empty() {
-        success.unwrap_or_else(|| no_content())
+        success.unwrap_or_else(no_content)
     } else {
         text_with_status(400, &refusals.join("; "))
     }

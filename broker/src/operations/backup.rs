@@ -25,9 +25,8 @@
 use super::expiry_guard;
 use super::read_positions::ReadPositions;
 use crate::alerting::documents::{has_audience, mark_restored};
-use crate::cluster::ALONE_FILE;
-use crate::cluster::RESTORED_MEMBER_FILE;
 use crate::cluster::run::formation::FoundPlace;
+use crate::cluster::{ALONE_FILE, RESTORED_MEMBER_FILE};
 use crate::logs::analysis::state_file::PATTERNS_FILE;
 use crate::storage::bucket::PAUSED_FILE;
 use crate::storage::encryption::plain_files;
@@ -360,15 +359,6 @@ pub fn restore(
     address: Option<&str>,
 ) -> Result<BackupManifest, BackupError> {
     restore_as(from, dir, RestoreMode::Held(address))
-}
-
-/// Like [`restore`], but without the cluster's agreed state. The broker starts outside any cluster, and may
-/// join one that was restored from another broker's backup.
-///
-/// # Errors
-/// The backup is not good, or `dir` is not empty.
-pub fn restore_alone(from: &Path, dir: &Path) -> Result<BackupManifest, BackupError> {
-    restore_as(from, dir, RestoreMode::Alone)
 }
 
 /// Like [`restore`], in any mode.

@@ -50,6 +50,22 @@ pub(crate) struct ExpiryDelay {
     pub(crate) needs_action: bool,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+enum UnknownRetention {
+    #[error("a quorum has not confirmed the fleet configuration since it started")]
+    Unconfirmed,
+    #[error(
+        "it was restored with --alone, and lacks its cluster's retention. Join it to the cluster, or \
+         set its retention and run `strobe store resume-expiry` there"
+    )]
+    NotJoined,
+    #[error(
+        "it cannot apply the fleet configuration, which may set the retention; see \
+         `strobe config status`"
+    )]
+    NotApplied,
+}
+
 #[derive(Debug)]
 struct GuardState {
     clock: TrustedClock,
@@ -58,7 +74,7 @@ struct GuardState {
     /// When the backup was made, while a broker that was restored without its cluster has not joined one.
     backup_ms: Option<i64>,
     /// Why the retention in force is unknown. Once it is known, it stays so.
-    unknown_retention: Option<&'static str>,
+    unknown_retention: Option<UnknownRetention>,
     /// `None` until this directory has known its retention.
     wait: Option<RetentionWait>,
     is_wait_unsaved: bool,
@@ -71,7 +87,7 @@ impl ExpiryGuard {
             clock: load(&dir, CLOCK_FILE).unwrap_or_else(|| clock_from_data(parts)),
             running_ms: 0,
             backup_ms: dir.join(JOIN_FILE).exists().then(|| load(&dir, JOIN_FILE).unwrap_or(0)),
-            unknown_retention: Some(UNCONFIRMED),
+            unknown_retention: Some(UnknownRetention::Unconfirmed),
             wait: load(&dir, WAIT_FILE),
             is_wait_unsaved: false,
         };
@@ -135,9 +151,10 @@ impl ExpiryGuard {
 
     pub(super) fn delay(&self) -> Option<ExpiryDelay> {
         let state = lock(&self.state);
-        let is_starting = |why: &str| why == UNCONFIRMED && state.running_ms < START_MS_MAX;
-        if let Some(why) = state.unknown_retention.filter(|why| !is_starting(why)) {
-            return Some(ExpiryDelay { why: why.to_owned(), needs_action: true });
+        let is_starting =
+            |why| why == UnknownRetention::Unconfirmed && state.running_ms < START_MS_MAX;
+        if let Some(why) = state.unknown_retention.filter(|why| !is_starting(*why)) {
+            return Some(ExpiryDelay { why: why.to_string(), needs_action: true });
         }
 
         let Some(ClockJump { ahead_ms, wait_ms }) = state.clock.jump.filter(|it| it.ahead_ms > 0)
@@ -162,9 +179,9 @@ impl ExpiryGuard {
     pub(crate) fn resume(&self) -> Result<String, ServiceError> {
         self.update();
         let state = &mut *lock(&self.state);
-        if state.unknown_retention == Some(UNCONFIRMED) {
+        if let Some(why @ UnknownRetention::Unconfirmed) = state.unknown_retention {
             return Err(ServiceError::unavailable(format!(
-                "this broker cannot expire data yet: {UNCONFIRMED}"
+                "this broker cannot expire data yet: {why}"
             )));
         }
         let is_waiting = state.wait.as_ref().is_some_and(|wait| wait.until_ms().is_some());
@@ -183,18 +200,18 @@ impl ExpiryGuard {
         ))
     }
 
-    fn check_retention_known(&self, state: &GuardState) -> Result<(), &'static str> {
+    fn check_retention_known(&self, state: &GuardState) -> Result<(), UnknownRetention> {
         // The store of samples gets its limits under this lock.
         let live = self.settings.lock();
         if !live.desired.is_known() {
-            return Err(UNCONFIRMED);
+            return Err(UnknownRetention::Unconfirmed);
         }
         // Broker 1 has founded its cluster, which has no configuration but its own.
         if state.backup_ms.is_some() && live.me <= 1 {
-            return Err(NOT_JOINED);
+            return Err(UnknownRetention::NotJoined);
         }
         if live.running.version == 0 && live.desired.version_for_broker(live.me).number != 0 {
-            return Err(NOT_APPLIED);
+            return Err(UnknownRetention::NotApplied);
         }
         Ok(())
     }
@@ -319,8 +336,3 @@ const HOUR_MS: i64 = 3_600_000;
 const DAY_MS: i64 = 24 * HOUR_MS;
 /// By then a broker has heard from its cluster, unless something is wrong.
 const START_MS_MAX: u64 = 60_000;
-const UNCONFIRMED: &str = "a quorum has not confirmed the fleet configuration since it started";
-const NOT_JOINED: &str = "it was restored with --alone, and lacks its cluster's retention. Join it to the cluster, or \
-     set its retention and run `strobe store resume-expiry` there";
-const NOT_APPLIED: &str = "it cannot apply the fleet configuration, which may set the retention; see \
-     `strobe config status`";

@@ -8,19 +8,20 @@ use crate::cluster::{ClusterReport, MemberReport};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Value, json};
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use strobe_cluster::kinds::members::MemberStage;
 use strobe_wire::limits::SHARDS;
 
 /// Something that an operator should look at.
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct ListedFinding {
+#[derive(Debug, Serialize, serde::Deserialize, JsonSchema)]
+pub struct ListedFinding {
     #[schemars(extend("enum" = ["bad", "note"]))]
-    kind: &'static str,
-    code: &'static str,
-    why: String,
+    pub kind: Cow<'static, str>,
+    pub code: Cow<'static, str>,
+    pub why: String,
     /// The section of the manual that says what to do.
-    runbook: String,
+    pub runbook: String,
 }
 
 /// A condition of the cluster that an operator should know about.
@@ -53,7 +54,7 @@ impl ClusterFinding {
     pub(crate) fn describe(&self) -> ListedFinding {
         let kind = if self.kind == FindingSeverity::Bad { "bad" } else { "note" };
         let runbook = format!("docs/runbooks.md#{}", self.code);
-        ListedFinding { kind, code: self.code, why: self.why.clone(), runbook }
+        ListedFinding { kind: kind.into(), code: self.code.into(), why: self.why.clone(), runbook }
     }
 }
 
@@ -201,8 +202,7 @@ pub(crate) fn of_stored_data(name: &str, report: &VitalsReport, found: &mut Vec<
 }
 
 /// Returns the findings of a whole cluster. `vitals` holds the brokers that answered.
-#[must_use]
-pub fn of_cluster(
+pub(crate) fn of_cluster(
     report: &ClusterReport,
     vitals: &BTreeMap<u64, BrokerVitals>,
 ) -> Vec<ClusterFinding> {
@@ -278,14 +278,13 @@ pub fn of_cluster(
 }
 
 /// Returns the finding that this broker's control plane does not answer.
-#[must_use]
-pub fn stalled() -> ClusterFinding {
+pub(crate) fn stalled() -> ClusterFinding {
     let why = "this broker's control plane is not responding or has stopped, so it has only the last known shard map";
     ClusterFinding { kind: FindingSeverity::Bad, code: STALLED, why: why.to_owned() }
 }
 
 /// Adds the findings of one broker, which their sentences call `name`.
-pub fn of_broker(name: &str, vitals: &BrokerVitals, found: &mut Vec<ClusterFinding>) {
+pub(crate) fn of_broker(name: &str, vitals: &BrokerVitals, found: &mut Vec<ClusterFinding>) {
     if !vitals.storing {
         let why = format!(
             "{name} is rejecting frames: its disk is full, below the free-space floor, failing or hung; agents \

@@ -43,7 +43,7 @@ pub enum ScalingProposal {
 
 /// Watches the brokers' load over time, and makes proposals.
 #[derive(Debug, Default)]
-pub struct ScalingAdvisor {
+pub(crate) struct ScalingAdvisor {
     voters: BTreeSet<u64>,
     before: BTreeMap<u64, BrokerVitals>,
     /// The direction that the load calls for, and since when it has done so without a break.
@@ -127,7 +127,7 @@ impl ScalingProposal {
 impl ScalingAdvisor {
     /// Evaluates the vitals of the live `voters` at the monotonic time `now_ms`. Returns each proposal once.
     /// `me` is the leader, which is never proposed for removal.
-    pub fn evaluate(
+    pub(crate) fn evaluate(
         &mut self,
         config: &ScalingConfig,
         now_ms: u64,
@@ -173,13 +173,12 @@ impl ScalingAdvisor {
     }
 
     /// What was proposed and still holds.
-    #[must_use]
-    pub fn standing(&self) -> Option<&ScalingProposal> {
+    pub(crate) fn standing(&self) -> Option<&ScalingProposal> {
         self.standing.as_ref()
     }
 
     /// Resets the advisor, for when this broker does not lead a cluster.
-    pub fn forget(&mut self) {
+    pub(crate) fn forget(&mut self) {
         *self = Self::default();
     }
 
@@ -292,7 +291,7 @@ fn propose_removal(
 ///
 /// # Errors
 /// Which of them failed, and why.
-pub fn tell(
+pub(crate) fn tell(
     config: &ScalingConfig,
     proposal: &ScalingProposal,
     address: &str,

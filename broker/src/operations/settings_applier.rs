@@ -86,8 +86,7 @@ impl SettingsApplier {
     }
 
     /// Returns the durability classes in force.
-    #[must_use]
-    pub fn classes(&self) -> Arc<DurabilityClasses> {
+    pub(crate) fn classes(&self) -> Arc<DurabilityClasses> {
         self.live.classes()
     }
 

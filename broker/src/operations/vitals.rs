@@ -136,32 +136,32 @@ pub(crate) struct ReportedFault {
 /// When a broker's data was last saved elsewhere.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(default)]
-pub(crate) struct SavedTimes {
+pub struct SavedTimes {
     /// The time of its newest snapshot in the archive; `null` if it has none, or did not answer.
-    pub(crate) snapshot_ms: Option<i64>,
+    pub snapshot_ms: Option<i64>,
     /// The time of its last `strobe backup`; `null` likewise.
-    pub(crate) backup_ms: Option<i64>,
+    pub backup_ms: Option<i64>,
 }
 
 /// How far back a broker's raw samples reach.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, schemars::JsonSchema)]
-pub(crate) struct RawSampleReach {
-    pub(crate) from_ms: i64,
+pub struct RawSampleReach {
+    pub from_ms: i64,
     /// Whether it once had older ones, which are now in rollups only.
-    pub(crate) has_expired: bool,
+    pub has_expired: bool,
     /// Where those rollups begin; `null` with a Redis.
-    pub(crate) rollups_from_ms: Option<i64>,
+    pub rollups_from_ms: Option<i64>,
 }
 
 /// What a broker's disk has besides samples.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, schemars::JsonSchema)]
-pub(crate) struct DiskUse {
+pub struct DiskUse {
     /// The size of its log store.
-    pub(crate) log_bytes: u64,
+    pub log_bytes: u64,
     /// The time of its oldest line; `null` if it has none.
-    pub(crate) logs_from_ms: Option<i64>,
+    pub logs_from_ms: Option<i64>,
     /// What it can still write; `null` if its file system does not say.
-    pub(crate) free_bytes: Option<u64>,
+    pub free_bytes: Option<u64>,
 }
 
 /// How far Redis has caught up with a broker's store.
@@ -186,8 +186,7 @@ pub struct RedisVitals {
 
 impl BrokerVitals {
     /// Collects the vitals from the broker's counters. The caller fills in `scaling` and what follows it.
-    #[must_use]
-    pub fn of(
+    pub(crate) fn of(
         net: &SessionCounts,
         store: &StoreCounts,
         mirror: Option<&MirrorCounts>,
@@ -241,11 +240,6 @@ fn memory_bytes() -> u64 {
 }
 
 impl PeerClient {
-    /// Returns the vitals of the other brokers that answer, by id.
-    pub fn vitals(&self, deadline: Deadline<'_>) -> BTreeMap<u64, BrokerVitals> {
-        self.vitals_reports(deadline).into_iter().map(|(id, report)| (id, report.vitals)).collect()
-    }
-
     pub(crate) fn vitals_reports(&self, deadline: Deadline<'_>) -> BTreeMap<u64, VitalsReport> {
         self.ask_all(VITALS_PATH, &[], deadline)
             .into_iter()

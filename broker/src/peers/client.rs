@@ -1,12 +1,11 @@
 //! Sends requests to other brokers through the network loop, and hands each answer to the thread that waits for it.
 
-use super::PeerError;
 use super::host_list::decode_hosts;
 use super::protocol::{HOSTS_PATH, LIST_TIMEOUT_MS};
 use super::query::PeerQuery;
 use super::round::{DeliveredAnswer, RequestRound};
 use super::stand_ins::{DataLocations, LocalRequest, StandInRoute};
-use super::{COPY_LOG_QUERY_PATH, COPY_PAGE_PATH, COPY_PUSH_KEYS_PATH};
+use super::{COPY_LOG_QUERY_PATH, COPY_PAGE_PATH, COPY_PUSH_KEYS_PATH, PeerError};
 use crate::system::broker_health::BrokerHealth;
 use crate::system::clock::{elapsed_ms, monotonic};
 use mio::Waker;
@@ -23,7 +22,7 @@ use strobe_wire::message::{ApiRequest, ApiResponse, HostInfo};
 
 /// Asks the other members; clones share it. A broker by itself has nobody to ask.
 #[derive(Clone, Debug)]
-pub struct PeerClient {
+pub(crate) struct PeerClient {
     state: Arc<Mutex<PeerClientState>>,
     requests: SyncSender<PeerRequest>,
     waker: Arc<Waker>,
@@ -52,7 +51,7 @@ pub enum PeerRequest {
 
 /// The successful answer of one broker.
 #[derive(Debug)]
-pub struct BrokerAnswer {
+pub(crate) struct BrokerAnswer {
     /// The id of the broker that answered.
     pub broker: u64,
     /// The body of its response.
@@ -89,8 +88,7 @@ struct PeerClientState {
 
 impl PeerClient {
     /// Makes a client that has nobody to ask until [`Self::set_members`] is called.
-    #[must_use]
-    pub fn new(requests: SyncSender<PeerRequest>, waker: Arc<Waker>) -> Self {
+    pub(crate) fn new(requests: SyncSender<PeerRequest>, waker: Arc<Waker>) -> Self {
         let health = BrokerHealth::default();
         Self {
             state: Arc::default(),
@@ -109,7 +107,7 @@ impl PeerClient {
     }
 
     /// Sets the ids and addresses of all members. `me` is this broker's id.
-    pub fn set_members(&self, me: u64, all: &[(u64, String)]) {
+    pub(crate) fn set_members(&self, me: u64, all: &[(u64, String)]) {
         let others = all.iter().filter(|(id, _)| *id != me).cloned().collect();
         let mut state = self.lock();
         if !state.locations.is_since_join {
@@ -204,7 +202,7 @@ impl PeerClient {
     }
 
     /// Hands an answer to whoever waits for it. `None` says that the member is not connected.
-    pub fn deliver(&self, ticket: u64, answer: Option<ApiResponse>) {
+    pub(crate) fn deliver(&self, ticket: u64, answer: Option<ApiResponse>) {
         let waiting = self.lock().waiting.remove(&ticket);
         if let Some(reply) = waiting {
             // The asker may have given up.
@@ -213,8 +211,7 @@ impl PeerClient {
     }
 
     /// Returns how often a member did not answer.
-    #[must_use]
-    pub fn silent(&self) -> u64 {
+    pub(crate) fn silent(&self) -> u64 {
         self.silent.load(Ordering::Relaxed)
     }
 
@@ -225,8 +222,7 @@ impl PeerClient {
     }
 
     /// Begins the requests of one query. Returns `None` if there is nobody to ask, and nothing to warn of.
-    #[must_use]
-    pub fn reach(&self) -> Option<PeerQuery> {
+    pub(crate) fn reach(&self) -> Option<PeerQuery> {
         let state = self.lock();
         let is_member = state.is_in_cluster || state.is_restored_alone || self.health.has_cluster();
 
@@ -246,7 +242,7 @@ impl PeerClient {
     }
 
     /// Returns the hosts that the other brokers know. A host may stand in it more than once.
-    pub fn hosts(&self, deadline: Deadline<'_>) -> Vec<HostInfo> {
+    pub(crate) fn hosts(&self, deadline: Deadline<'_>) -> Vec<HostInfo> {
         let Some(query) = self.reach() else { return Vec::new() };
         let mut listed: BTreeMap<u64, Vec<HostInfo>> = BTreeMap::new();
         let mut on_answer = |broker: u64, body: &[u8]| {
@@ -267,7 +263,7 @@ impl PeerClient {
     }
 
     /// Sends `body` to `path` at every other broker. Those that fail or stay silent are left out of the result.
-    pub fn ask_all(
+    pub(crate) fn ask_all(
         &self,
         path: &'static str,
         body: &[u8],
@@ -454,7 +450,7 @@ impl PeerStores for PeerClient {
 }
 
 /// How many [`PeerRequest`]s may wait for the network loop. With a full queue, a member counts as silent.
-pub const LETTERS_MAX: usize = 1024;
+pub(crate) const LETTERS_MAX: usize = 1024;
 /// By then agents and senders have sent to other brokers what a failed one had not acknowledged.
 const FAILOVER_MS: u64 = 15_000;
 /// An election, the verdict that a member is down, and opening its copy.

@@ -21,17 +21,16 @@ mod round;
 pub(crate) mod stand_ins;
 mod watched;
 
-pub use client::{BrokerAnswer, LETTERS_MAX, PeerClient, PeerRequest};
+pub use client::PeerRequest;
+pub(crate) use client::{LETTERS_MAX, PeerClient};
 pub(crate) use error::PeerError;
 pub(crate) use host_list::{decode_hosts, encode_hosts, newest};
-pub use protocol::{
-    ADOPT_PATH, ASK_PATH, HOSTS_PATH, OFFER_PATH, PATH, PIECE_PATH, READS_PATH, SEGMENTS_PATH,
-    SHARE_PATH, VERSIONS_PATH, VITALS_PATH,
-};
-pub(crate) use protocol::{AUDIT_PATH, FORWARD_PATH, LIST_TIMEOUT_MS, PROBE_PATH};
+pub use protocol::PATH;
 pub(crate) use protocol::{
-    COPY_LOG_QUERY_PATH, COPY_PAGE_PATH, COPY_PUSH_KEYS_PATH, LOG_QUERY_PATH, LOG_TAIL_PATH,
-    PING_PATH,
+    ADOPT_PATH, ASK_PATH, AUDIT_PATH, COPY_LOG_QUERY_PATH, COPY_PAGE_PATH, COPY_PUSH_KEYS_PATH,
+    FORWARD_PATH, HOSTS_PATH, LIST_TIMEOUT_MS, LOG_QUERY_PATH, LOG_TAIL_PATH, OFFER_PATH,
+    PIECE_PATH, PING_PATH, PROBE_PATH, READS_PATH, SEGMENTS_PATH, SHARE_PATH, VERSIONS_PATH,
+    VITALS_PATH,
 };
-pub use query::PeerQuery;
+pub(crate) use query::PeerQuery;
 pub(crate) use round::PeerWatch;

@@ -3,25 +3,25 @@
 /// Asks a broker for a page of what it has of a selection.
 pub const PATH: &str = "/peer/v1/page";
 /// Asks a broker for the hosts that it knows.
-pub const HOSTS_PATH: &str = "/peer/v1/hosts";
+pub(crate) const HOSTS_PATH: &str = "/peer/v1/hosts";
 /// Asks a broker for its vitals.
-pub const VITALS_PATH: &str = "/peer/v1/vitals";
+pub(crate) const VITALS_PATH: &str = "/peer/v1/vitals";
 /// Asks a broker which configuration it and its hosts run.
-pub const VERSIONS_PATH: &str = "/peer/v1/versions";
+pub(crate) const VERSIONS_PATH: &str = "/peer/v1/versions";
 /// Asks a broker to pass a question on to one of its hosts.
-pub const ASK_PATH: &str = "/peer/v1/ask";
+pub(crate) const ASK_PATH: &str = "/peer/v1/ask";
 /// Asks a broker to attach the Redis that an operator gives to all.
-pub const SHARE_PATH: &str = "/peer/v1/share";
+pub(crate) const SHARE_PATH: &str = "/peer/v1/share";
 /// Asks a broker whether it reads what a store has written to Redis.
-pub const READS_PATH: &str = "/peer/v1/reads";
+pub(crate) const READS_PATH: &str = "/peer/v1/reads";
 /// Asks a broker to take over the asker's segments.
-pub const OFFER_PATH: &str = "/peer/v1/offer";
+pub(crate) const OFFER_PATH: &str = "/peer/v1/offer";
 /// Asks a leaving broker for the list of its segments.
-pub const SEGMENTS_PATH: &str = "/peer/v1/segments";
+pub(crate) const SEGMENTS_PATH: &str = "/peer/v1/segments";
 /// Asks a leaving broker for a piece of a segment.
-pub const PIECE_PATH: &str = "/peer/v1/piece";
+pub(crate) const PIECE_PATH: &str = "/peer/v1/piece";
 /// Tells a broker that it has all of the asker's segments, and is to answer queries from them.
-pub const ADOPT_PATH: &str = "/peer/v1/adopt";
+pub(crate) const ADOPT_PATH: &str = "/peer/v1/adopt";
 /// Asks which features a broker supports, and whether it sees a leader. It is named after the first feature.
 pub(crate) const PROBE_PATH: &str = "/peer/v1/alerting-status";
 /// Where a broker searches its audit log.

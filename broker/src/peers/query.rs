@@ -1,8 +1,7 @@
 //! Fetches, page by page, what the other brokers have of a query's selection.
 
 use super::client::PeerClient;
-use super::protocol::PATH;
-use super::protocol::STORED_DATA_PATHS;
+use super::protocol::{PATH, STORED_DATA_PATHS};
 use super::question::SampleQuestion;
 use super::round::{MemberReply, PeerWatch, RequestRound, SILENCE_MS};
 use super::stand_ins::DataLocations;
@@ -11,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use strobe_promql::{Deadline, PeerSelection, PeerSelectionResult, PeerSelector, QueryError};
+use strobe_promql::{Deadline, PeerSelection, PeerSelector, QueryError};
 use strobe_store::{
     EndSearch, NamedBroker, Note, PAGE_VERSION, PageDepth, PageRequest, PeerParts, ScanLimits,
     Store, TimeRange,
@@ -20,7 +19,7 @@ use strobe_wire::message::ApiResponse;
 
 /// Asks the other brokers on behalf of one query.
 #[derive(Debug)]
-pub struct PeerQuery {
+pub(crate) struct PeerQuery {
     client: PeerClient,
     /// Whether this broker has just joined, and may not know all members.
     is_catching_up: bool,
@@ -33,7 +32,7 @@ pub struct PeerQuery {
 
 /// What one pass over all members has brought.
 struct SelectionAttempt {
-    result: PeerSelectionResult,
+    result: PeerParts,
     /// Whether a member sent some of its pages and then fell silent.
     has_partial_member: bool,
 }
@@ -52,7 +51,7 @@ impl PeerSelector for PeerQuery {
         selection: PeerSelection<'_>,
         store: &Store,
         deadline: Deadline<'_>,
-    ) -> Result<PeerSelectionResult, QueryError> {
+    ) -> Result<PeerParts, QueryError> {
         self.warn_of_losses(selection.range, store);
         loop {
             let attempt = self.select_once(selection, store, deadline)?;
@@ -176,7 +175,7 @@ impl PeerQuery {
 
         let parts = PeerParts::new(range, matches!(depth, PageDepth::Rolled(_)));
         let addresses = self.brokers_for(PATH);
-        let (mut unfinished, mut coarser_ms) = (BTreeSet::new(), None);
+        let mut unfinished = BTreeSet::new();
         let mut on_page = |from: u64, body: &[u8]| {
             if parts.check_room(&limits).is_err() {
                 return Ok(None);
@@ -189,7 +188,6 @@ impl PeerQuery {
                 };
                 store.note(Note::FromBroker { broker, note: Box::new(note) });
             }
-            coarser_ms = coarser_ms.max(page.coarser_ms);
 
             // The member keeps nothing between pages. It is asked the same again, with the position that it gave.
             wanted.next = page.next;
@@ -212,8 +210,7 @@ impl PeerQuery {
         self.warn_of_members(store);
 
         Ok(SelectionAttempt {
-            result: coarser_ms
-                .map_or(PeerSelectionResult::All(parts), PeerSelectionResult::Coarser),
+            result: parts,
             has_partial_member: failed.iter().any(|id| unfinished.contains(id)),
         })
     }

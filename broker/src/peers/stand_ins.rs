@@ -7,8 +7,7 @@ use crate::system::threads::lock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use strobe_cluster::kinds::copies::LostRange;
-use strobe_store::TimeRange;
-use strobe_store::{NamedBroker, Note};
+use strobe_store::{NamedBroker, Note, TimeRange};
 use strobe_wire::message::ApiRequest;
 use strobe_wire::utc::rfc3339;
 

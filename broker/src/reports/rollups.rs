@@ -9,9 +9,7 @@ use mysql::prelude::Queryable;
 use mysql::{Conn, Value};
 use std::collections::BTreeMap;
 use strobe_formats::native_histogram::PART_LABEL;
-use strobe_promql::MemoryShortage;
-use strobe_promql::PromQlVersion;
-use strobe_promql::{CallerHandle, NAME, QueryError, QueryOutput};
+use strobe_promql::{CallerHandle, MemoryShortage, NAME, PromQlVersion, QueryError, QueryOutput};
 use strobe_store::{LabelMatcher, LabelQuestion, MatchOp, TimeRange};
 use strobe_wire::logs::MetadataField;
 

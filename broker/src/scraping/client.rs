@@ -3,12 +3,12 @@
 //! Files with secrets and certificates are read for every request, so they can be replaced without a reload.
 
 pub(crate) use super::body::BodyLimit;
-use crate::http::client::RequestError;
-
 use super::body::ResponseBody;
 use crate::http::client::credentials::{self, SecretFiles};
 use crate::http::client::oauth2::{self, TokenAnswer};
-use crate::http::client::{HttpRoute, TlsSettings, encode_form, parse_url, tls_config};
+use crate::http::client::{
+    HttpRoute, RequestError, TlsSettings, encode_form, parse_url, tls_config,
+};
 use crate::system::clock::{monotonic, wall_ms};
 use crate::system::threads::lock;
 use flate2::read::MultiGzDecoder;

@@ -69,7 +69,6 @@ pub use crate::hosts::session_counts::{PeerCounts, SessionCounts};
 pub use crate::logs::LogReply;
 pub use log_relay::{AnsweredLogBatch, InlineLogWriter, LogRelay};
 pub use log_sessions::{LogTicket, ReceivedLogBatch};
-pub use peer_questions::PeerAnswer;
 pub use server::{IncomingRequest, SessionParts, SessionServer};
 pub use stream::StreamAddress;
 pub use write_pipeline::TURNS_MAX;

@@ -19,7 +19,7 @@ pub(super) struct PeerQuestions {
 
 /// The result of a request to another broker.
 #[derive(Debug)]
-pub struct PeerAnswer {
+pub(crate) struct PeerAnswer {
     /// The ticket that the request was sent with.
     pub ticket: u64,
     /// `None` if the broker was not reached, or the stream ended without a response.

@@ -249,7 +249,7 @@ impl SessionServer {
     }
 
     /// Takes what a dashboard has said of who asks on a stream. An older dashboard says nothing.
-    pub fn take_origin(&mut self, address: StreamAddress) -> Option<RequestOrigin> {
+    pub(crate) fn take_origin(&mut self, address: StreamAddress) -> Option<RequestOrigin> {
         let mut origin = *self.connections.stream_mut(address).ok()?.origin.take()?;
 
         // The broker checks keys and cookies itself. For these two it has only the dashboard's word.
@@ -333,7 +333,7 @@ impl SessionServer {
     }
 
     /// Like [`Self::answer`], with headers for the dashboard to pass on.
-    pub fn answer_http(&mut self, address: StreamAddress, answer: HttpAnswer) {
+    pub(crate) fn answer_http(&mut self, address: StreamAddress, answer: HttpAnswer) {
         if !answer.headers.is_empty() {
             drop(self.send(address, &ControlMessage::Headers(answer.headers)));
         }

@@ -18,7 +18,7 @@ pub struct DesiredConfig {
 
 /// One version of the fleet's configuration, parsed.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct VersionText {
+pub(crate) struct VersionText {
     /// The version's number.
     pub number: u64,
     /// `None` if a newer program wrote it and this one cannot parse it.
@@ -27,7 +27,7 @@ pub struct VersionText {
 
 /// The settings that a version gives to one host or broker.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct VersionValues {
+pub(crate) struct VersionValues {
     /// The version's number.
     pub version: u64,
     /// Each key that it sets, with its value.
@@ -36,7 +36,7 @@ pub struct VersionValues {
 
 /// A version that one host or broker runs on trial before all others get it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct ConfigTrial {
+pub(crate) struct ConfigTrial {
     /// The version's number.
     pub version: u64,
     /// Who runs it.
@@ -71,8 +71,7 @@ impl DesiredConfig {
     }
 
     /// Returns what a host is meant to run; `None` if that version cannot be parsed.
-    #[must_use]
-    pub fn for_host(&self, hello: &Hello) -> Option<VersionValues> {
+    pub(crate) fn for_host(&self, hello: &Hello) -> Option<VersionValues> {
         let text = self.version_for_host(HostId(hello.host));
         let document = text.document.as_ref()?;
         Some(VersionValues { version: text.number, values: document.of_host(hello) })
@@ -92,15 +91,13 @@ impl DesiredConfig {
     }
 
     /// Returns what a broker is meant to run; `None` if that version cannot be parsed.
-    #[must_use]
-    pub fn for_broker(&self, me: u64) -> Option<VersionValues> {
+    pub(crate) fn for_broker(&self, me: u64) -> Option<VersionValues> {
         let text = self.version_for_broker(me);
         Some(VersionValues { version: text.number, values: text.document.as_ref()?.of_brokers() })
     }
 
     /// Returns the whole document that a broker is meant to run, which includes hosts' durability classes.
-    #[must_use]
-    pub fn document_for_broker(&self, me: u64) -> Option<&FleetConfig> {
+    pub(crate) fn document_for_broker(&self, me: u64) -> Option<&FleetConfig> {
         self.version_for_broker(me).document.as_ref()
     }
 
@@ -117,8 +114,7 @@ impl DesiredConfig {
     }
 
     /// Returns the trial that is under way, if any.
-    #[must_use]
-    pub fn current_trial(&self) -> Option<ConfigTrial> {
+    pub(crate) fn current_trial(&self) -> Option<ConfigTrial> {
         self.trial
             .as_ref()
             .map(|(canary, text)| ConfigTrial { version: text.number, canary: *canary })

@@ -34,8 +34,7 @@ impl DurabilityClasses {
     }
 
     /// Returns whether any host's rows may have to be copied to Redis.
-    #[must_use]
-    pub fn any_is_copied(&self) -> bool {
+    pub(crate) fn any_is_copied(&self) -> bool {
         self.usual.is_copied() || self.some.iter().any(|(_, class)| class.is_copied())
     }
 }
@@ -50,7 +49,7 @@ pub(crate) fn broker_class(text: &str) -> Result<Durability, String> {
 
 pub(crate) const WAL_PEER: &str = "wal+peer";
 /// The error for `wal+redis` on a broker without a Redis.
-pub const NO_REDIS: &str = "broker.durability is \"wal+redis\", but this broker has no Redis: set broker.store to a Redis URL, \
+pub(crate) const NO_REDIS: &str = "broker.durability is \"wal+redis\", but this broker has no Redis: set broker.store to a Redis URL, \
      or attach one with `strobe cluster share`";
 
 #[cfg(test)]

@@ -51,8 +51,7 @@ impl LiveSettings {
     }
 
     /// Returns the durability classes in force.
-    #[must_use]
-    pub fn classes(&self) -> Arc<DurabilityClasses> {
+    pub(crate) fn classes(&self) -> Arc<DurabilityClasses> {
         Arc::clone(&self.lock().classes)
     }
 
@@ -63,14 +62,12 @@ impl LiveSettings {
     }
 
     /// What hosts and brokers are to run.
-    #[must_use]
-    pub fn desired(&self) -> Arc<DesiredConfig> {
+    pub(crate) fn desired(&self) -> Arc<DesiredConfig> {
         Arc::clone(&self.lock().desired)
     }
 
     /// Returns this broker's id; 0 outside a cluster.
-    #[must_use]
-    pub fn me(&self) -> u64 {
+    pub(crate) fn me(&self) -> u64 {
         self.lock().me
     }
 
@@ -118,7 +115,7 @@ pub(crate) fn is_answer_limited(config: &BrokerConfig, values: &[(String, String
 ///
 /// # Errors
 /// A class is unknown, or needs a Redis and there is none.
-pub fn durability_classes(
+pub(crate) fn durability_classes(
     config: &BrokerConfig,
     hot: &HotSettings,
     rules: &[DurabilityRule],
@@ -163,8 +160,7 @@ pub(crate) fn is_retention_minimum(settings: &Settings) -> bool {
 }
 
 /// Returns the configuration with which the store is opened.
-#[must_use]
-pub fn store_config(config: &BrokerConfig) -> StoreConfig {
+pub(crate) fn store_config(config: &BrokerConfig) -> StoreConfig {
     let mut store = StoreConfig::at(config.dir.join("store"));
     retune(&mut store, &config.hot);
     store

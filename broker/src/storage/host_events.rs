@@ -28,8 +28,7 @@ pub struct HostEvent {
 
 impl HostEvent {
     /// Creates the event of a host that was given another `instance` than it reports.
-    #[must_use]
-    pub fn namesake(instance: &str, at_ms: i64) -> Self {
+    pub(crate) fn namesake(instance: &str, at_ms: i64) -> Self {
         let text = format!(
             "another host has the same name: this host's series have instance={instance:?}"
         );
@@ -37,25 +36,23 @@ impl HostEvent {
     }
 
     /// Creates the event that says why a host's last connection ended.
-    #[must_use]
-    pub fn departure(text: &str, at_ms: i64) -> Self {
+    pub(crate) fn departure(text: &str, at_ms: i64) -> Self {
         Self { name: DEPARTURE.to_owned(), at_ms, text: text.to_owned() }
     }
 
     /// Whether it tells why a host is gone.
-    #[must_use]
-    pub fn is_departure(&self) -> bool {
+    pub(crate) fn is_departure(&self) -> bool {
         self.name == DEPARTURE
     }
 }
 
 /// The kind of event that only a host that is gone has.
-pub const DEPARTURE: &str = "departure";
+pub(crate) const DEPARTURE: &str = "departure";
 pub(crate) const STOPPED: &str = "its agent was stopped";
 
 impl HostEvents {
     /// Records an event in place of the last one of its kind, unless that has the same text.
-    pub fn tell(&self, host: HostId, event: HostEvent) {
+    pub(crate) fn tell(&self, host: HostId, event: HostEvent) {
         let mut hosts = self.lock();
         let known = hosts.entry(host).or_default();
         if known.iter().any(|old| (&old.name, &old.text) == (&event.name, &event.text)) {

@@ -247,7 +247,7 @@ impl HostRegistry {
 
     /// Calls `visit` with each host and the standing of its certificates, by id. The registry is locked
     /// meanwhile.
-    pub fn each_host(&self, visit: &mut dyn FnMut(&HostInfo, CertificateStanding)) {
+    pub(crate) fn each_host(&self, visit: &mut dyn FnMut(&HostInfo, CertificateStanding)) {
         let memory = self.lock();
         for info in memory.hosts_by_id() {
             visit(info, memory.trust.of(HostId(info.hello.host)));
@@ -255,8 +255,7 @@ impl HostRegistry {
     }
 
     /// Returns the hosts that have an unrevoked certificate but have never said hello.
-    #[must_use]
-    pub fn enrolled(&self) -> Vec<HostId> {
+    pub(crate) fn enrolled(&self) -> Vec<HostId> {
         let memory = self.lock();
         let good = memory.trust.standings().filter(|(_, standing)| !standing.is_revoked());
 
@@ -278,14 +277,12 @@ impl HostRegistry {
     }
 
     /// Returns the expiry and revocation of the host's certificates.
-    #[must_use]
-    pub fn standing(&self, host: HostId) -> CertificateStanding {
+    pub(crate) fn standing(&self, host: HostId) -> CertificateStanding {
         self.lock().trust.of(host)
     }
 
     /// Returns whether the host's certificate with this expiry has been revoked.
-    #[must_use]
-    pub fn is_refused(&self, host: HostId, expires_s: u64) -> bool {
+    pub(crate) fn is_refused(&self, host: HostId, expires_s: u64) -> bool {
         self.lock().trust.is_refused(host, expires_s)
     }
 
@@ -293,7 +290,12 @@ impl HostRegistry {
     ///
     /// # Errors
     /// It could not be written; until the next start it holds all the same.
-    pub fn revoke(&self, host: HostId, now_s: u64, life_s: u64) -> Result<(), RegistryError> {
+    pub(crate) fn revoke(
+        &self,
+        host: HostId,
+        now_s: u64,
+        life_s: u64,
+    ) -> Result<(), RegistryError> {
         // Memory comes first, so that the host is shut out even if the disk refuses the write.
         let standing = self.lock().trust.revoke(host, now_s, life_s);
         self.shared.revocations.fetch_add(1, Ordering::Release);
@@ -331,20 +333,17 @@ impl HostRegistry {
 
     /// Returns a counter of revocations since start. When it changes, open connections have to be checked
     /// again.
-    #[must_use]
-    pub fn revocations(&self) -> u64 {
+    pub(crate) fn revocations(&self) -> u64 {
         self.shared.revocations.load(Ordering::Acquire)
     }
 
     /// What its hosts run, and what they are asked.
-    #[must_use]
-    pub fn managed(&self) -> &ManagedHosts {
+    pub(crate) fn managed(&self) -> &ManagedHosts {
         &self.shared.managed
     }
 
     /// What happened to its hosts that a person should know.
-    #[must_use]
-    pub fn events(&self) -> &HostEvents {
+    pub(crate) fn events(&self) -> &HostEvents {
         &self.shared.events
     }
 
@@ -406,7 +405,7 @@ impl HostRegistry {
     ///
     /// # Errors
     /// The list is full, the lifetime out of bounds, or it cannot be written.
-    pub fn issue_token(
+    pub(crate) fn issue_token(
         &self,
         secret: &[u8],
         lifetime_ms: u64,
@@ -430,14 +429,12 @@ impl HostRegistry {
     }
 
     /// Returns whether a token was issued here, valid or not.
-    #[must_use]
-    pub fn knows_token(&self, secret: &[u8]) -> bool {
+    pub(crate) fn knows_token(&self, secret: &[u8]) -> bool {
         self.lock().tokens.knows(TokenHash::of(secret))
     }
 
     /// Whether a token that was made here could be used now.
-    #[must_use]
-    pub fn is_token_usable(&self, secret: &[u8], now_ms: i64) -> bool {
+    pub(crate) fn is_token_usable(&self, secret: &[u8], now_ms: i64) -> bool {
         self.lock().tokens.is_usable(TokenHash::of(secret), now_ms)
     }
 
@@ -445,7 +442,7 @@ impl HostRegistry {
     ///
     /// # Errors
     /// The token is not valid, or its use could not be saved (it is used up all the same).
-    pub fn redeem_token(&self, secret: &[u8], now_ms: i64) -> Result<(), RegistryError> {
+    pub(crate) fn redeem_token(&self, secret: &[u8], now_ms: i64) -> Result<(), RegistryError> {
         self.claim_token(secret, None, now_ms)
     }
 

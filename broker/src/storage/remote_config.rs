@@ -66,14 +66,8 @@ pub struct PendingHostAnswer {
 
 impl ManagedHosts {
     /// Records what a host reports to run.
-    pub fn tell(&self, host: HostId, running: RunningConfig) {
+    pub(crate) fn tell(&self, host: HostId, running: RunningConfig) {
         self.lock().running.insert(host, running);
-    }
-
-    /// Returns what a host last reported to this broker.
-    #[must_use]
-    pub fn running(&self, host: HostId) -> Option<RunningConfig> {
-        self.lock().running.get(&host).cloned()
     }
 
     /// Returns the last report of every host.
@@ -95,7 +89,7 @@ impl ManagedHosts {
     ///
     /// # Errors
     /// Too many wait already.
-    pub fn ask_host(
+    pub(crate) fn ask_host(
         &self,
         host: HostId,
         what: HostQuestionKind,

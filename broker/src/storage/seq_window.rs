@@ -43,8 +43,7 @@ impl SeqWindow {
 
     /// Returns the end of the unbroken run that contains `first`, or a lower number if `first` is not
     /// taken.
-    #[must_use]
-    pub fn through_from(&self, first: u64) -> u64 {
+    pub(crate) fn through_from(&self, first: u64) -> u64 {
         if first <= self.through.saturating_add(1) {
             return self.through;
         }
@@ -55,7 +54,7 @@ impl SeqWindow {
     /// Closes all holes before `seq`, and returns them.
     ///
     /// A session sends in order from the oldest frame that it has, so holes before its first stay unfilled.
-    pub fn close_holes_before(&mut self, seq: u64) -> Vec<RangeInclusive<u64>> {
+    pub(crate) fn close_holes_before(&mut self, seq: u64) -> Vec<RangeInclusive<u64>> {
         let mut holes = Vec::new();
         while self.through + 1 < seq {
             let hole_end = self.beyond.0.keys().next().map_or(seq, |first| seq.min(*first)) - 1;
@@ -67,7 +66,7 @@ impl SeqWindow {
     }
 
     /// Takes `seq`, unless it was taken before.
-    pub fn admit(&mut self, seq: u64) -> SeqAdmission {
+    pub(crate) fn admit(&mut self, seq: u64) -> SeqAdmission {
         // The usual case needs no range, whose node would stay allocated for every boot.
         if self.beyond.0.is_empty() && seq.checked_sub(1) == Some(self.through) {
             self.through = seq;
@@ -89,7 +88,7 @@ impl SeqWindow {
     }
 
     /// Marks `first..=last` as taken, because those frames are lost or stored by other means.
-    pub fn cover(&mut self, first: u64, last: u64) {
+    pub(crate) fn cover(&mut self, first: u64, last: u64) {
         if first == 0 || last < first {
             return;
         }
@@ -114,14 +113,13 @@ impl SeqWindow {
     }
 
     /// Returns the ranges that are taken beyond [`Self::through`], in ascending order.
-    pub fn ranges_beyond(&self) -> impl Iterator<Item = RangeInclusive<u64>> {
+    pub(crate) fn ranges_beyond(&self) -> impl Iterator<Item = RangeInclusive<u64>> {
         self.beyond.0.iter().map(|(first, last)| *first..=*last)
     }
 
     /// Rebuilds a window from its saved form: `through`, and the first and last number of each range
     /// beyond.
-    #[must_use]
-    pub fn from_parts(through: u64, beyond: &[(u64, u64)]) -> Self {
+    pub(crate) fn from_parts(through: u64, beyond: &[(u64, u64)]) -> Self {
         let mut window = Self { through, beyond: SeqRanges::default() };
 
         // The ranges come from a file, so the window's invariants are not taken for granted.

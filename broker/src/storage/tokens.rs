@@ -13,11 +13,11 @@ use strobe_cluster::kinds::tokens::TokenClaimant;
 
 /// The SHA-256 of a token's secret, which is all that is stored of it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub struct TokenHash(pub [u8; 32]);
+pub(crate) struct TokenHash(pub [u8; 32]);
 
 /// What is known of a token.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct TokenEntry {
+pub(crate) struct TokenEntry {
     /// When it expires, in ms since the epoch.
     pub expires_ms: i64,
     /// When it was used; 0 if it was not. A negative number identifies the request that used it.
@@ -26,21 +26,20 @@ pub struct TokenEntry {
 
 /// All tokens of this broker, by their hashes.
 #[derive(Clone, Debug, Default)]
-pub struct TokenTable {
+pub(crate) struct TokenTable {
     entries: BTreeMap<TokenHash, TokenEntry>,
 }
 
 impl TokenHash {
     /// Hashes a token's secret.
-    #[must_use]
-    pub fn of(secret: &[u8]) -> Self {
+    pub(crate) fn of(secret: &[u8]) -> Self {
         Self(Sha256::digest(secret).into())
     }
 }
 
 impl TokenTable {
     /// Adds an entry that was read from disk.
-    pub fn load(&mut self, hash: TokenHash, entry: TokenEntry) {
+    pub(crate) fn load(&mut self, hash: TokenHash, entry: TokenEntry) {
         self.entries.insert(hash, entry);
     }
 
@@ -48,7 +47,7 @@ impl TokenTable {
     ///
     /// # Errors
     /// [`TokenError::Full`] or [`TokenError::Lifetime`].
-    pub fn issue(
+    pub(crate) fn issue(
         &mut self,
         hash: TokenHash,
         lifetime_ms: u64,
@@ -68,23 +67,13 @@ impl TokenTable {
     }
 
     /// Whether it is on the list.
-    #[must_use]
-    pub fn knows(&self, hash: TokenHash) -> bool {
+    pub(crate) fn knows(&self, hash: TokenHash) -> bool {
         self.entries.contains_key(&hash)
     }
 
     /// Whether it could be used now.
-    #[must_use]
-    pub fn is_usable(&self, hash: TokenHash, now_ms: i64) -> bool {
+    pub(crate) fn is_usable(&self, hash: TokenHash, now_ms: i64) -> bool {
         self.entries.get(&hash).is_some_and(|entry| entry.used_ms == 0 && now_ms < entry.expires_ms)
-    }
-
-    /// Uses a token up. What it returns must be on disk before anything is given for it.
-    ///
-    /// # Errors
-    /// The token is unknown, used or expired.
-    pub fn redeem(&mut self, hash: TokenHash, now_ms: i64) -> Result<TokenEntry, TokenError> {
-        self.claim(hash, None, now_ms)
     }
 
     /// Like [`Self::redeem`], but the same claimant may repeat it until the token expires.
@@ -109,7 +98,7 @@ impl TokenTable {
     }
 
     /// Removes the tokens that expired more than a day ago, and returns them.
-    pub fn expire(&mut self, now_ms: i64) -> Vec<TokenHash> {
+    pub(crate) fn expire(&mut self, now_ms: i64) -> Vec<TokenHash> {
         // For that day, a late client is told that its token has expired rather than that it is unknown.
         let old = |entry: &TokenEntry| entry.expires_ms.saturating_add(DAY_MS) < now_ms;
         let gone = self.entries.iter().filter(|(_, e)| old(e)).map(|(h, _)| *h).collect();
@@ -129,16 +118,16 @@ mod tests {
     fn a_token_is_good_once_and_for_its_time() {
         let (mut tokens, one, two) =
             (TokenTable::default(), TokenHash::of(b"1"), TokenHash::of(b"2"));
-        assert_eq!(tokens.redeem(one, 0), Err(TokenError::Unknown));
+        assert_eq!(tokens.claim(one, None, 0), Err(TokenError::Unknown));
         tokens.issue(one, 5_000, 1_000).unwrap();
         tokens.issue(two, 5_000, 1_000).unwrap();
         assert!(tokens.is_usable(one, 5_999) && !tokens.is_usable(one, 6_000));
-        assert!(tokens.redeem(one, 5_999).is_ok());
+        assert!(tokens.claim(one, None, 5_999).is_ok());
         assert!(!tokens.is_usable(one, 5_999));
-        assert_eq!(tokens.redeem(one, 5_999), Err(TokenError::Used), "a replay");
-        assert_eq!(tokens.redeem(two, 6_000), Err(TokenError::Expired));
+        assert_eq!(tokens.claim(one, None, 5_999), Err(TokenError::Used), "a replay");
+        assert_eq!(tokens.claim(two, None, 6_000), Err(TokenError::Expired));
         assert_eq!(tokens.expire(DAY_MS + 6_001).len(), 2);
-        assert_eq!(tokens.redeem(one, 6_001), Err(TokenError::Unknown));
+        assert_eq!(tokens.claim(one, None, 6_001), Err(TokenError::Unknown));
     }
 
     #[test]

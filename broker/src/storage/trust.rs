@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use strobe_wire::ids::HostId;
 
-pub use crate::http::client::{direct_http_agent, pooling_http_agent};
+pub use crate::http::client::pooling_http_agent;
 
 /// The expiry and revocation of one host's certificates.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -20,28 +20,26 @@ pub struct CertificateStanding {
 
 /// The standing of every host's certificates.
 #[derive(Clone, Debug, Default)]
-pub struct TrustTable {
+pub(crate) struct TrustTable {
     standings: BTreeMap<HostId, CertificateStanding>,
 }
 
 impl CertificateStanding {
     /// Whether its last certificate is refused.
-    #[must_use]
-    pub fn is_revoked(self) -> bool {
+    pub(crate) fn is_revoked(self) -> bool {
         self.refused_s != 0 && self.expires_s <= self.refused_s
     }
 
     /// Returns the lifetime for a certificate issued now: `life_s`, or more if that is needed to outlast a
     /// revocation.
-    #[must_use]
-    pub fn life_s(self, life_s: u64, now_s: u64) -> u64 {
+    pub(crate) fn life_s(self, life_s: u64, now_s: u64) -> u64 {
         life_s.max(self.refused_s.saturating_add(1).saturating_sub(now_s))
     }
 }
 
 impl TrustTable {
     /// Adds a standing that was read from disk.
-    pub fn load(&mut self, host: HostId, standing: CertificateStanding) {
+    pub(crate) fn load(&mut self, host: HostId, standing: CertificateStanding) {
         self.standings.insert(host, standing);
     }
 
@@ -51,18 +49,17 @@ impl TrustTable {
     }
 
     /// Returns one host's standing.
-    #[must_use]
-    pub fn of(&self, host: HostId) -> CertificateStanding {
+    pub(crate) fn of(&self, host: HostId) -> CertificateStanding {
         self.standings.get(&host).copied().unwrap_or_default()
     }
 
     /// Returns every host's standing.
-    pub fn standings(&self) -> impl Iterator<Item = (HostId, CertificateStanding)> {
+    pub(crate) fn standings(&self) -> impl Iterator<Item = (HostId, CertificateStanding)> {
         self.standings.iter().map(|(id, standing)| (*id, *standing))
     }
 
     /// Records a certificate that was seen or issued. Returns whether it expires later than all known ones.
-    pub fn note(&mut self, host: HostId, expires_s: u64) -> bool {
+    pub(crate) fn note(&mut self, host: HostId, expires_s: u64) -> bool {
         let standing = self.standings.entry(host).or_default();
         let is_news = standing.expires_s < expires_s;
         standing.expires_s = standing.expires_s.max(expires_s);
@@ -70,7 +67,7 @@ impl TrustTable {
     }
 
     /// Revokes all certificates that the host has.
-    pub fn revoke(&mut self, host: HostId, now_s: u64, life_s: u64) -> CertificateStanding {
+    pub(crate) fn revoke(&mut self, host: HostId, now_s: u64, life_s: u64) -> CertificateStanding {
         let standing = self.standings.entry(host).or_default();
 
         // One that was issued recently and not seen here yet can be valid for up to `life_s` from now.
@@ -79,7 +76,7 @@ impl TrustTable {
     }
 
     /// Adopts another broker's revocation. Returns the new standing if it has changed.
-    pub fn refuse(&mut self, host: HostId, refused_s: u64) -> Option<CertificateStanding> {
+    pub(crate) fn refuse(&mut self, host: HostId, refused_s: u64) -> Option<CertificateStanding> {
         let standing = self.standings.entry(host).or_default();
         let is_news = standing.refused_s < refused_s;
         standing.refused_s = standing.refused_s.max(refused_s);
@@ -87,15 +84,14 @@ impl TrustTable {
     }
 
     /// Returns whether the host's certificate with this expiry has been revoked.
-    #[must_use]
-    pub fn is_refused(&self, host: HostId, expires_s: u64) -> bool {
+    pub(crate) fn is_refused(&self, host: HostId, expires_s: u64) -> bool {
         let refused_s = self.of(host).refused_s;
         refused_s != 0 && expires_s <= refused_s
     }
 }
 
 /// What the holder of a refused certificate is told.
-pub const REVOKED: &str = "this certificate was revoked by the broker's operator: remove identity.pem (viz.pem for a dashboard) \
+pub(crate) const REVOKED: &str = "this certificate was revoked by the broker's operator: remove identity.pem (viz.pem for a dashboard) \
      and enrol again with a token from `strobe token create` (--token)";
 
 /// Returns whether a request has failed because the server's certificate was rejected.

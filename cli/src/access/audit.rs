@@ -6,6 +6,7 @@ use crate::error::CliError;
 use crate::output::{complain, print, table};
 use serde_json::Value;
 use std::process::ExitCode;
+use strobe_broker::answers::{AuditListing, ListedAuditEntry};
 use strobe_broker::api::moment_ms;
 use strobe_wire::settings::duration_ms;
 
@@ -100,10 +101,10 @@ fn search(AuditArgs { to, last, filters, .. }: &AuditArgs) -> Result<(), CliErro
         let page = match format {
             // Only the first page's header is wanted.
             AuditFormat::Csv => print_csv(&text, usize::from(cursor.is_some())),
-            _ => print_entries(&parse_answer(&text)?, format),
+            _ => print_entries(parse_answer(&text)?, format),
         };
 
-        page.warnings.iter().for_each(|warning| complain(warning));
+        page.warnings.iter().for_each(complain);
         (left, cursor) = (left.saturating_sub(page.count), page.next);
         if cursor.is_none() {
             return Ok(());
@@ -113,26 +114,29 @@ fn search(AuditArgs { to, last, filters, .. }: &AuditArgs) -> Result<(), CliErro
     Ok(())
 }
 
-fn print_entries(answer: &Value, format: AuditFormat) -> PrintedPage {
-    let row = |entry: &Value| {
-        let [who, from, what, on, outcome] =
-            ["who", "from", "what", "on", "outcome"].map(|field| cell(&entry[field]));
-        let times = entry["count"].as_u64().map(|count| format!("{count} × ")).unwrap_or_default();
-        vec![time_cell(&entry["at_ms"]), who, from, what, on, times + &outcome]
+fn print_entries(
+    AuditListing { entries, next, warnings }: AuditListing,
+    format: AuditFormat,
+) -> PrintedPage {
+    let row = |ListedAuditEntry { record, .. }: &ListedAuditEntry| {
+        let times = record.count.map(|count| format!("{count} × ")).unwrap_or_default();
+        let from = record.from.clone().unwrap_or_default();
+        vec![
+            time_cell(record.at_ms),
+            record.who.clone(),
+            from,
+            record.what.clone(),
+            record.on.clone(),
+            times + &record.outcome,
+        ]
     };
-
-    let entries = items(&answer["entries"]);
     if format == AuditFormat::Table {
         let rows: Vec<_> = entries.iter().map(row).collect();
         print(&table(&["TIME", "WHO", "FROM", "WHAT", "ON", "OUTCOME"], &rows));
     } else {
-        entries.iter().for_each(|entry| print(&entry.to_string()));
+        entries.iter().for_each(|entry| print(&serde_json::json!(entry).to_string()));
     }
-    PrintedPage {
-        count: entries.len(),
-        next: answer["next"].as_str().map(str::to_owned),
-        warnings: items(&answer["warnings"]).iter().map(cell).collect(),
-    }
+    PrintedPage { count: entries.len(), next, warnings }
 }
 
 fn print_csv(text: &str, lines_to_skip: usize) -> PrintedPage {
@@ -153,7 +157,7 @@ fn print_csv(text: &str, lines_to_skip: usize) -> PrintedPage {
 }
 
 fn verify(to: &LocalBroker) -> Result<ExitCode, CliError> {
-    let answer = parse_answer(&to.call("GET", LOCAL_LOG, "verify=1")?)?;
+    let answer: Value = parse_answer(&to.call("GET", LOCAL_LOG, "verify=1")?)?;
     let broken = items(&answer["broken"]);
     broken.iter().for_each(|why| complain(&cell(why)));
 

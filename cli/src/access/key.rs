@@ -2,11 +2,11 @@
 
 use super::rights::{RightsArgs, describe, explain_scope};
 use crate::ask::BrokerTarget;
-use crate::client::{BrokerRequest, ListingArgs, cell, items, time_cell};
+use crate::client::{BrokerRequest, ListingArgs, time_cell, word};
 use crate::error::CliError;
 use crate::output::{complain, table};
 use clap::builder::NonEmptyStringValueParser;
-use serde_json::Value;
+use strobe_broker::answers::{AccountSummary, CreatedKey, KeyList, ListedKey};
 
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum KeyCommand {
@@ -37,7 +37,7 @@ pub(crate) enum KeyCommand {
 pub(crate) fn run(command: &KeyCommand) -> Result<String, CliError> {
     match command {
         KeyCommand::Create { name, rights, lifetime, to } => {
-            let answer = BrokerRequest::to("keys/create")
+            let CreatedKey { key, secret } = BrokerRequest::to("keys/create")
                 .with("name", [name])
                 .with("role", [&rights.role])
                 .with("only", &rights.only)
@@ -45,38 +45,45 @@ pub(crate) fn run(command: &KeyCommand) -> Result<String, CliError> {
                 .post(to)?;
 
             // Standard output gets only the key, so that it can go straight into a file or a variable.
-            let (key, end) = (describe(&answer["key"]), expiry(&answer["key"]));
-            complain(&format!("created {key}; expires: {end}. The key is shown only once."));
+            if let Some(key) = key {
+                let (name, end) = (describe(&key.properties.account, false), expiry(&key));
+                complain(&format!("created {name}; expires: {end}. The key is shown only once."));
+            }
             explain_scope(rights.only.as_ref().filter(|_| rights.role != "writer"));
-            Ok(cell(&answer["secret"]))
+            Ok(secret)
         }
         KeyCommand::List(args) => BrokerRequest::to("keys").list(args, format_keys),
         KeyCommand::Revoke { name, to } => {
-            BrokerRequest::to("keys/revoke").with("name", [name]).post(to)?;
+            BrokerRequest::to("keys/revoke").with("name", [name]).send(to)?;
             Ok(format!("Revoked {name}."))
         }
     }
 }
 
-fn format_keys(answer: &Value) -> String {
-    let row = |key: &Value| {
-        let [name, role, only, by] =
-            ["name", "role", "only", "created_by"].map(|field| cell(&key[field]));
-        let [used, created] = ["used_ms", "created_ms"].map(|field| time_cell(&key[field]));
-        vec![name, role, only, expiry(key), used, created, by]
+fn format_keys(answer: &KeyList) -> String {
+    let row = |key: &ListedKey| {
+        let AccountSummary { name, role, only, created_ms, created_by } = &key.properties.account;
+        vec![
+            name.clone(),
+            word(role),
+            only.clone().unwrap_or_default(),
+            expiry(key),
+            time_cell(key.used_ms),
+            time_cell(*created_ms),
+            created_by.clone(),
+        ]
     };
-
-    let rows: Vec<_> = items(&answer["keys"]).iter().map(row).collect();
+    let rows: Vec<_> = answer.keys.iter().map(row).collect();
     if rows.is_empty() {
         return "No API keys. Run `strobe key create NAME --role viewer`.".to_owned();
     }
     table(&["NAME", "ROLE", "ONLY", "EXPIRES", "USED HERE", "CREATED", "BY"], &rows)
 }
 
-fn expiry(key: &Value) -> String {
-    match &key["expires_ms"] {
-        Value::Null => "never".to_owned(),
-        _ if key["is_expired"] == true => "expired".to_owned(),
+fn expiry(key: &ListedKey) -> String {
+    match key.properties.expires_ms {
+        None => "never".to_owned(),
+        _ if key.is_expired => "expired".to_owned(),
         time_ms => time_cell(time_ms),
     }
 }

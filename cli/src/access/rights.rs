@@ -1,8 +1,8 @@
 //! The flags that give a user or a key its rights.
 
-use crate::client::cell;
+use crate::client::word;
 use clap::builder::{PossibleValue, PossibleValuesParser};
-use serde_json::Value;
+use strobe_broker::answers::AccountSummary;
 use strobe_wire::foreign;
 
 #[derive(Debug, clap::Args)]
@@ -40,10 +40,10 @@ pub(super) fn explain_scope(only: Option<&String>) {
 }
 
 /// Returns the name and the rights of a user or key, as the broker has recorded them.
-pub(super) fn describe(account: &Value) -> String {
-    let only = account["only"].as_str().map(|only| format!(", only {only}")).unwrap_or_default();
-    let state = if account["disabled"] == true { ", disabled" } else { "" };
-    let text = format!("{} ({}{only}{state})", cell(&account["name"]), cell(&account["role"]));
+pub(super) fn describe(account: &AccountSummary, is_disabled: bool) -> String {
+    let only = account.only.as_ref().map(|only| format!(", only {only}")).unwrap_or_default();
+    let state = if is_disabled { ", disabled" } else { "" };
+    let text = format!("{} ({}{only}{state})", account.name, word(&account.role));
     foreign::line(&text).into_owned()
 }
 

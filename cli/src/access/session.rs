@@ -1,10 +1,10 @@
 //! `strobe session`: who is signed in.
 
 use crate::ask::BrokerTarget;
-use crate::client::{BrokerRequest, ListingArgs, cell, items, time_cell};
+use crate::client::{BrokerRequest, ListingArgs, time_cell};
 use crate::error::CliError;
 use crate::output::table;
-use serde_json::Value;
+use strobe_broker::answers::{ListedSession, SessionList};
 
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum SessionCommand {
@@ -38,7 +38,7 @@ pub(crate) fn run(command: &SessionCommand) -> Result<String, CliError> {
             .with("all", user.is_none().then_some(1))
             .list(listing, format_sessions),
         SessionCommand::End { id, user, to } => {
-            BrokerRequest::to("sessions/end").with("id", id).with("user", user).post(to)?;
+            BrokerRequest::to("sessions/end").with("id", id).with("user", user).send(to)?;
             Ok(match user {
                 Some(name) => format!("{name} is signed out everywhere."),
                 None => "Session ended.".to_owned(),
@@ -47,15 +47,14 @@ pub(crate) fn run(command: &SessionCommand) -> Result<String, CliError> {
     }
 }
 
-fn format_sessions(answer: &Value) -> String {
-    let row = |session: &Value| {
-        let [id, user, address, browser] =
-            ["id", "user", "address", "user_agent"].map(|field| cell(&session[field]));
-        let [started, seen] = ["started_ms", "seen_ms"].map(|field| time_cell(&session[field]));
-        vec![id, user, address, started, seen, browser]
+fn format_sessions(answer: &SessionList) -> String {
+    let row = |session: &ListedSession| {
+        let [started, seen] = [session.started_ms, session.seen_ms].map(time_cell);
+        [&session.id, &session.user, &session.address, &started, &seen, &session.user_agent]
+            .map(String::clone)
+            .to_vec()
     };
-
-    let rows: Vec<_> = items(&answer["sessions"]).iter().map(row).collect();
+    let rows: Vec<_> = answer.sessions.iter().map(row).collect();
     if rows.is_empty() {
         return "No sessions.".to_owned();
     }

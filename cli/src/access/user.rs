@@ -4,11 +4,13 @@ use super::certificate::{self, CertificateArgs};
 use super::password;
 use super::rights::{RightsArgs, describe, explain_scope, parse_only, role_parser};
 use crate::ask::{BrokerTarget, LocalBroker};
-use crate::client::{BrokerRequest, ListingArgs, cell, items, parse_answer, time_cell};
+use crate::client::{BrokerRequest, ListingArgs, parse_answer, time_cell, word};
 use crate::error::CliError;
 use crate::output::table;
-use serde_json::Value;
 use std::path::PathBuf;
+use strobe_broker::answers::{
+    AccountSummary, ChangedUser, ListedUser, LocalLink, SetupToken, UserList, UserSource,
+};
 
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum UserCommand {
@@ -95,9 +97,9 @@ pub(crate) fn run(command: &UserCommand) -> Result<String, CliError> {
                 .with("role", [&rights.role])
                 .with("only", &rights.only)
                 .with("password", password.transpose()?);
-            let answer = user.post(request)?;
+            let described = user.change(request)?;
             explain_scope(rights.only.as_ref());
-            Ok(format!("Added {}.", describe(&answer["user"])))
+            Ok(format!("Added {described}."))
         }
         UserCommand::List(args) => BrokerRequest::to("users").list(args, format_users),
         UserCommand::Set { user, change } => {
@@ -107,34 +109,29 @@ pub(crate) fn run(command: &UserCommand) -> Result<String, CliError> {
                 .with("only", &change.only)
                 .with("only", change.all_labels.then_some(""))
                 .with("disabled", (change.disable || change.enable).then_some(change.disable));
-            let answer = user.post(request)?;
+            let described = user.change(request)?;
             explain_scope(change.only.as_ref());
-            Ok(format!("Changed {}.", describe(&answer["user"])))
+            Ok(format!("Changed {described}."))
         }
         UserCommand::Password { user, password_file } => {
             let password = password::read(password_file.as_deref())?;
-            user.post(BrokerRequest::to("users/set").with("password", [password]))?;
+            user.change(BrokerRequest::to("users/set").with("password", [password]))?;
             Ok(format!("Changed the password of {} and ended all their sessions.", user.name))
         }
         UserCommand::Certificate(args) => certificate::run(args),
         UserCommand::Remove(user) => {
-            user.post(BrokerRequest::to("users/remove"))?;
+            user.change(BrokerRequest::to("users/remove"))?;
             Ok(format!("Removed {}. API keys are not affected; see `strobe key list`.", user.name))
         }
         UserCommand::Link { to, dashboard, browser: true } => {
-            let answer =
+            let link: LocalLink =
                 parse_answer(&to.call("POST", "/api/strobe/v1/local-sign-in/link", "")?)?;
-            Ok(link_text(
-                dashboard.as_deref().or_else(|| answer["dashboard"].as_str()),
-                &cell(&answer["path"]),
-            ))
+            Ok(link_text(dashboard.as_deref().or(link.dashboard.as_deref()), &link.path))
         }
         UserCommand::Link { to, dashboard, browser: false } => {
-            let answer = parse_answer(&to.call("POST", "/api/strobe/v1/setup/link", "")?)?;
-            Ok(link_text(
-                dashboard.as_deref(),
-                &format!("/#/setup?token={}", cell(&answer["token"])),
-            ))
+            let SetupToken { token } =
+                parse_answer(&to.call("POST", "/api/strobe/v1/setup/link", "")?)?;
+            Ok(link_text(dashboard.as_deref(), &format!("/#/setup?token={token}")))
         }
     }
 }
@@ -148,25 +145,36 @@ fn link_text(dashboard: Option<&str>, path: &str) -> String {
 }
 
 impl UserTarget {
-    fn post(&self, request: BrokerRequest) -> Result<Value, CliError> {
-        request.with("name", [&self.name]).post(&self.to)
+    /// Returns a description of the user after the change, or only the name if it is gone.
+    fn change(&self, request: BrokerRequest) -> Result<String, CliError> {
+        let ChangedUser { user } = request.with("name", [&self.name]).post(&self.to)?;
+        Ok(user.map_or_else(
+            || self.name.clone(),
+            |user| describe(&user.properties.account, user.properties.disabled),
+        ))
     }
 }
 
-fn format_users(answer: &Value) -> String {
-    let row = |user: &Value| {
-        let way = match user["source"].as_str() {
-            _ if user["disabled"] == true => "disabled",
-            Some("sso") => "single sign-on",
-            _ if user["has_password"] == true => "password",
-            _ => "certificate or proxy",
+fn format_users(answer: &UserList) -> String {
+    let row = |ListedUser { properties: user, sessions }: &ListedUser| {
+        let way = match user.source {
+            _ if user.disabled => "disabled",
+            UserSource::Sso => "single sign-on",
+            UserSource::Local if user.has_password => "password",
+            UserSource::Local => "certificate or proxy",
         };
-        let [name, role, only, sessions, by] =
-            ["name", "role", "only", "sessions", "created_by"].map(|field| cell(&user[field]));
-        vec![name, role, only, way.to_owned(), sessions, time_cell(&user["created_ms"]), by]
+        let AccountSummary { name, role, only, created_ms, created_by } = &user.account;
+        vec![
+            name.clone(),
+            word(role),
+            only.clone().unwrap_or_default(),
+            way.to_owned(),
+            sessions.to_string(),
+            time_cell(*created_ms),
+            created_by.clone(),
+        ]
     };
-
-    let rows: Vec<_> = items(&answer["users"]).iter().map(row).collect();
+    let rows: Vec<_> = answer.users.iter().map(row).collect();
     if rows.is_empty() {
         return "No users. Run `strobe user add NAME --role administrator`.".to_owned();
     }

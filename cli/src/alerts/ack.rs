@@ -3,6 +3,7 @@
 use crate::ask::BrokerTarget;
 use crate::client::{BrokerRequest, alert_count, author};
 use crate::error::CliError;
+use strobe_broker::answers::{AckCount, UnackCount};
 
 /// `strobe ack`.
 #[derive(Debug, clap::Args)]
@@ -35,20 +36,20 @@ pub(crate) fn run(args: &AckArgs) -> Result<String, CliError> {
         |word: &String| word.len() == 16 && word.bytes().all(|byte| byte.is_ascii_hexdigit());
     let (ids, matchers): (Vec<_>, Vec<_>) = args.alerts.iter().cloned().partition(is_id);
 
-    let answer = BrokerRequest::to(if args.undo { "alerts/unack" } else { "alerts/ack" })
+    let request = BrokerRequest::to(if args.undo { "alerts/unack" } else { "alerts/ack" })
         .with("fingerprint", ids)
         .with_matchers(&matchers)
         .with("by", author(args.by.as_deref()))
         .with("comment", &args.comment)
         .with("duration", &args.duration)
-        .with("remind", &args.remind)
-        .post(&args.to)?;
-    super::print_warning(&answer);
+        .with("remind", &args.remind);
+    if args.undo {
+        let UnackCount { unacknowledged, warning } = request.post(&args.to)?;
+        super::print_warning(warning.as_deref());
+        return Ok(format!("Removed the acknowledgement of {}.", alert_count(unacknowledged)));
+    }
 
-    Ok(match args.undo {
-        true => {
-            format!("Removed the acknowledgement of {}.", alert_count(&answer["unacknowledged"]))
-        }
-        false => format!("Acknowledged {}.", alert_count(&answer["acknowledged"])),
-    })
+    let AckCount { acknowledged, warning } = request.post(&args.to)?;
+    super::print_warning(warning.as_deref());
+    Ok(format!("Acknowledged {}.", alert_count(acknowledged)))
 }

@@ -1,11 +1,12 @@
 //! `strobe alerts add-channel`, `remove-channel` and `export`: the channels that need no `alertmanager.yml`.
 
 use crate::ask::BrokerTarget;
-use crate::client::{BrokerRequest, cell, items, warn_of_host_label};
+use crate::client::{BrokerRequest, warn_of_host_label};
 use crate::error::CliError;
 use crate::typed_values::parse_alternatives;
 use serde_json::json;
 use std::collections::BTreeMap;
+use strobe_broker::answers::{ExportedChannels, SavedChannel};
 use strobe_wire::{foreign, text_file};
 
 #[derive(Debug, clap::Args)]
@@ -54,21 +55,22 @@ pub(super) fn add(args: &NewChannelArgs) -> Result<String, CliError> {
     }
     warn_of_host_label(&args.only);
     let body = json!({ "name": args.name, "kind": args.kind, "settings": settings, "filter": parse_alternatives(&args.only)? });
-    let answer = BrokerRequest::to("channels/add").post_json(&args.to, &body)?;
-    for warning in items(&answer["warnings"]) {
-        crate::output::complain(&format!("warning: {}", cell(warning)));
+    let answer: SavedChannel = BrokerRequest::to("channels/add").post_json(&args.to, &body)?;
+    for warning in answer.warnings {
+        crate::output::complain(&format!("warning: {warning}"));
     }
     Ok(format!("Added {0}. Try it with `strobe alerts test {0}`.", args.name))
 }
 
 pub(super) fn remove(args: &AddedChannelArgs) -> Result<String, CliError> {
-    BrokerRequest::to("channels/remove").post_json(&args.to, &json!({ "name": args.name }))?;
+    BrokerRequest::to("channels/remove")
+        .post_json::<serde::de::IgnoredAny>(&args.to, &json!({ "name": args.name }))?;
     Ok(format!("Removed {}.", args.name))
 }
 
 pub(super) fn export(to: &BrokerTarget) -> Result<String, CliError> {
-    let answer = BrokerRequest::to("channels/export").get(to)?;
-    Ok(foreign::lines(cell(&answer["yaml"]).trim_end()).into_owned())
+    let ExportedChannels { yaml } = BrokerRequest::to("channels/export").get(to)?;
+    Ok(foreign::lines(yaml.trim_end()).into_owned())
 }
 
 fn read_value(value: &str) -> std::io::Result<String> {

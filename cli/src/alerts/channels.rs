@@ -2,11 +2,15 @@
 
 use crate::ask::BrokerTarget;
 use crate::client::{
-    BrokerRequest, ListingArgs, NOBODY_IS_TOLD, cell, items, labels_cell, partial_table, time_cell,
+    BrokerRequest, ListingArgs, NOBODY_IS_TOLD, labels_cell, partial_table, time_cell, word,
 };
 use crate::error::CliError;
 use crate::output::table;
-use serde_json::Value;
+use strobe_broker::answers::{
+    ChannelList, ChannelTestResult, DeliveryLog, ListedChannel, ListedDelivery, ListedRota,
+    OnCallList,
+};
+use strobe_rules::notification::DeliveryStatus;
 use strobe_wire::foreign;
 
 #[derive(Debug, clap::Args)]
@@ -29,29 +33,30 @@ pub(super) struct ChannelTestArgs {
 }
 
 pub(super) fn list(args: &ListingArgs) -> Result<String, CliError> {
-    let row = |channel: &Value| {
-        let last = &channel["last"];
-        let mut settings = ["id", "destination", "queued"].map(|key| cell(&channel[key]));
-        settings[1].extend(
-            items(&channel["filter"]).iter().map(|matcher| format!(", only {}", cell(matcher))),
-        );
-        [settings, [time_cell(&last["at_ms"]), cell(&last["status"]), cell(&last["answer"])]]
+    let row = |channel: &ListedChannel| {
+        let mut destination = channel.destination.clone();
+        destination.extend(channel.filter.iter().map(|matcher| format!(", only {matcher}")));
+        let last = channel
+            .last
+            .as_ref()
+            .map(|last| [time_cell(last.at_ms), word(&last.status), last.answer.clone()]);
+        [[channel.id.clone(), destination, channel.queued.to_string()], last.unwrap_or_default()]
             .concat()
     };
 
-    BrokerRequest::to("channels").list(args, |answer| {
-        let rows: Vec<_> = items(&answer["channels"]).iter().map(row).collect();
+    BrokerRequest::to("channels").list(args, |answer: &ChannelList| {
+        let rows: Vec<_> = answer.channels.iter().map(row).collect();
         let mut lines = vec![match rows.is_empty() {
-            true if answer["has_routing"] == false => NOBODY_IS_TOLD.to_owned(),
+            true if !answer.has_routing => NOBODY_IS_TOLD.to_owned(),
             true => "No receiver has a channel, so no notifications are sent.".to_owned(),
             false => {
                 table(&["CHANNEL", "TO", "QUEUED", "LAST ATTEMPT", "STATUS", "RESPONSE"], &rows)
             }
         }];
 
-        let why_not_sending = answer["why_not_sending"].as_str();
+        let why_not_sending = answer.why_not_sending.as_deref();
         lines.extend(why_not_sending.map(|why| format!("Warning: {}", foreign::line(why))));
-        let unrouted = answer["unrouted_alerts"].as_u64().unwrap_or(0);
+        let unrouted = answer.unrouted_alerts;
         if unrouted > 0 && !rows.is_empty() {
             lines
                 .push(format!("Warning: firing alerts that match no channel's filter: {unrouted}"));
@@ -62,39 +67,40 @@ pub(super) fn list(args: &ListingArgs) -> Result<String, CliError> {
 
 pub(super) fn log(args: &DeliveryLogArgs) -> Result<String, CliError> {
     let head = ["TIME", "CHANNEL", "GROUP", "FIRING", "RESOLVED", "ATTEMPT", "STATUS", "RESPONSE"];
-    let row = |entry: &Value| {
-        let mut row = vec![
-            time_cell(&entry["at_ms"]),
-            cell(&entry["channel"]),
-            labels_cell(&entry["group_labels"], &[]),
-        ];
-        row.extend(
-            ["firing", "resolved", "attempt", "status", "answer"].map(|key| cell(&entry[key])),
-        );
-        row
+    let row = |entry: &ListedDelivery| {
+        vec![
+            time_cell(entry.at_ms),
+            entry.channel.clone(),
+            labels_cell(&entry.group_labels, &[]),
+            entry.firing.to_string(),
+            entry.resolved.to_string(),
+            entry.attempt.to_string(),
+            word(&entry.status),
+            entry.answer.clone(),
+        ]
     };
 
     let request = BrokerRequest::to("channels/log")
         .with("channel", &args.channel)
         .with("limit", [args.limit]);
-    request.list(&args.listing, |answer| {
-        let rows: Vec<_> = items(&answer["entries"]).iter().map(row).collect();
-        match answer["total"] == 0 {
+    request.list(&args.listing, |answer: &DeliveryLog| {
+        let rows: Vec<_> = answer.entries.iter().map(row).collect();
+        match answer.total == 0 {
             true => "The log is empty.".to_owned(),
-            false => partial_table(&head, &rows, &answer["total"]),
+            false => partial_table(&head, &rows, answer.total),
         }
     })
 }
 
 pub(super) fn test(args: &ChannelTestArgs) -> Result<String, CliError> {
-    let outcome =
+    let outcome: ChannelTestResult =
         BrokerRequest::to("channels/test").with("channel", [&args.channel]).post(&args.to)?;
 
     // The answer is another server's text, which must not steer the terminal.
-    let answer = foreign::line(&cell(&outcome["answer"])).into_owned();
-    match outcome["status"].as_str() {
-        Some("delivered") => Ok(format!("The test message was delivered: {answer}")),
-        Some("unanswered") => Err(CliError::Unsuccessful(format!(
+    let answer = foreign::line(&outcome.answer).into_owned();
+    match outcome.status {
+        DeliveryStatus::Delivered => Ok(format!("The test message was delivered: {answer}")),
+        DeliveryStatus::Unanswered => Err(CliError::Unsuccessful(format!(
             "the test message was sent, but delivery is unconfirmed: {answer}"
         ))),
         _ => Err(CliError::Unsuccessful(format!("the test message was not delivered: {answer}"))),
@@ -102,17 +108,17 @@ pub(super) fn test(args: &ChannelTestArgs) -> Result<String, CliError> {
 }
 
 pub(super) fn on_call(args: &ListingArgs) -> Result<String, CliError> {
-    let row = |rota: &Value| {
+    let row = |rota: &ListedRota| {
         vec![
-            cell(&rota["name"]),
-            cell(&rota["receiver"]),
-            time_cell(&rota["until_ms"]),
-            cell(&rota["next"]),
+            rota.name.clone(),
+            rota.receiver.clone(),
+            time_cell(rota.until_ms),
+            rota.next.clone().unwrap_or_default(),
         ]
     };
 
-    BrokerRequest::to("oncall").list(args, |answer| {
-        let rows: Vec<_> = items(&answer["rotas"]).iter().map(row).collect();
+    BrokerRequest::to("oncall").list(args, |answer: &OnCallList| {
+        let rows: Vec<_> = answer.rotas.iter().map(row).collect();
         match rows.is_empty() {
             true => "No rota is configured.".to_owned(),
             false => table(&["ROTA", "ON CALL", "UNTIL", "NEXT"], &rows),

@@ -1,11 +1,13 @@
 //! `strobe alerts` and `strobe alerts history`: the alerts that fire, and those that have fired.
 
 use crate::client::{
-    BrokerRequest, ListingArgs, NOBODY_IS_TOLD, cell, has_operator, items, labels_cell,
-    partial_table, time_cell,
+    BrokerRequest, ListingArgs, NOBODY_IS_TOLD, has_operator, labels_cell, partial_table,
+    time_cell, word,
 };
 use crate::error::CliError;
-use serde_json::Value;
+use strobe_broker::answers::{
+    AlertHistory, AlertHistoryEntry, AlertPage, AttentionState, FiringAlert,
+};
 use strobe_rules::log_rules::is_logql_chart;
 use strobe_wire::foreign;
 
@@ -43,97 +45,98 @@ pub(super) fn firing(args: &AlertListArgs) -> Result<String, CliError> {
         .with("limit", [args.limit])
         .with("alerts_limit", [args.limit]);
 
-    request.list(&args.listing, |answer| {
-        let alerts = items(&answer["groups"]).iter().flat_map(|group| items(&group["alerts"]));
+    request.list(&args.listing, |answer: &AlertPage| {
+        let alerts = answer.groups.iter().flat_map(|group| &group.alerts);
         let rows: Vec<_> = alerts.map(alert_row).collect();
         let is_filtered = !args.matchers.is_empty() || args.state.is_some();
-        let mut lines = vec![match answer["total"] == 0 {
+        let mut lines = vec![match answer.total == 0 {
             true if is_filtered => "No matching alerts.".to_owned(),
             true => "No alerts are firing.".to_owned(),
-            false => partial_table(&ALERTS_HEAD, &rows, &answer["total"]),
+            false => partial_table(&ALERTS_HEAD, &rows, answer.total),
         }];
 
         // An empty list is good news only if alerting works.
-        lines.extend((answer["has_routing"] == false).then(|| NOBODY_IS_TOLD.to_owned()));
-        let warnings = items(&answer["warnings"]).iter();
-        lines.extend(warnings.map(|warning| format!("Warning: {}", foreign::line(&cell(warning)))));
+        lines.extend((!answer.has_routing).then(|| NOBODY_IS_TOLD.to_owned()));
+        let warnings = answer.warnings.iter();
+        lines.extend(warnings.map(|warning| format!("Warning: {}", foreign::line(warning))));
         lines.join("\n")
     })
 }
 
 pub(super) fn history(args: &AlertHistoryArgs) -> Result<String, CliError> {
-    let row = |entry: &Value| {
-        let end = if entry["ends_ms"].is_null() {
-            "still firing".to_owned()
-        } else {
-            time_cell(&entry["ends_ms"])
-        };
-        let labels = labels_cell(&entry["labels"], &OWN_COLUMNS);
+    let row = |entry: &AlertHistoryEntry| {
         vec![
-            time_cell(&entry["starts_ms"]),
-            end,
-            cell(&entry["name"]),
-            cell(&entry["severity"]),
-            labels,
-            summary_cell(&[&entry["summary"]], entry),
+            time_cell(entry.starts_ms),
+            entry.ends_ms.map_or_else(|| "still firing".to_owned(), time_cell),
+            entry.name.clone(),
+            entry.severity.clone(),
+            labels_cell(&entry.labels, &OWN_COLUMNS),
+            summary_cell(
+                &[&entry.summary],
+                entry.value.as_deref(),
+                entry.chart_expression.as_deref(),
+            ),
         ]
     };
 
     let request = BrokerRequest::to("alerts/history")
         .with_matchers(&args.matchers)
         .with("limit", [args.limit]);
-    request.list(&args.listing, |answer| {
-        let rows: Vec<_> = items(&answer["entries"]).iter().map(row).collect();
-        match answer["total"] == 0 {
+    request.list(&args.listing, |answer: &AlertHistory| {
+        let rows: Vec<_> = answer.entries.iter().map(row).collect();
+        match answer.total == 0 {
             true if args.matchers.is_empty() => "The history is empty.".to_owned(),
             true => "No matching alerts in the history.".to_owned(),
             false => partial_table(
                 &["FROM", "UNTIL", "ALERT", "SEVERITY", "LABELS", "SUMMARY"],
                 &rows,
-                &answer["total"],
+                answer.total,
             ),
         }
     })
 }
 
-fn alert_row(alert: &Value) -> Vec<String> {
-    let mut state = cell(&alert["state"]);
-    if alert["is_muted"] == true {
-        state = match time_cell(&alert["muted_until_ms"]).as_str() {
-            "" => "muted".to_owned(),
-            time => format!("muted until {time}"),
-        };
-    }
-    if state == "acknowledged" {
-        state += &format!(" by {}", cell(&alert["ack"]["by"]));
-    }
-    if !alert["unknown_reason"].is_null() {
+fn alert_row(alert: &FiringAlert) -> Vec<String> {
+    let mut state = match (&alert.ack, alert.muted_until_ms) {
+        (_, Some(until_ms)) if alert.is_muted => format!("muted until {}", time_cell(until_ms)),
+        _ if alert.is_muted => "muted".to_owned(),
+        (Some(ack), _) if matches!(alert.state, AttentionState::Acknowledged) => {
+            format!("acknowledged by {}", ack.by)
+        }
+        _ => word(&alert.state),
+    };
+    if alert.unknown_reason.is_some() {
         state += ", now unknown";
     }
 
+    let rule = alert.rule.as_ref();
+    let texts = SUMMARY_NAMES.map(|name| alert.annotations.value(name));
     vec![
-        cell(&alert["fingerprint"]),
-        cell(&alert["name"]),
-        cell(&alert["severity"]),
+        alert.fingerprint.clone(),
+        alert.name.clone(),
+        alert.severity.clone(),
         state,
-        time_cell(&alert["starts_ms"]),
-        labels_cell(&alert["labels"], &OWN_COLUMNS),
-        summary_cell(&SUMMARY_NAMES.map(|name| &alert["annotations"][name]), &alert["rule"]),
+        time_cell(alert.starts_ms),
+        labels_cell(&alert.labels, &OWN_COLUMNS),
+        summary_cell(
+            &texts,
+            rule.map(|rule| &*rule.value),
+            rule.map(|rule| &*rule.chart_expression),
+        ),
     ]
 }
 
 /// Returns the first of `texts` that is not empty, or else the value of the alert's `rule`.
-fn summary_cell(texts: &[&Value], rule: &Value) -> String {
-    if let Some(text) = texts.iter().filter_map(|text| text.as_str()).find(|text| !text.is_empty())
-    {
+fn summary_cell(texts: &[&str], value: Option<&str>, chart_expression: Option<&str>) -> String {
+    if let Some(&text) = texts.iter().find(|text| !text.is_empty()) {
         return text.to_owned();
     }
 
     // The API has Prometheus' notation, such as `9.5e+01`.
-    let Some(Ok(number)) = rule["value"].as_str().map(str::parse::<f64>) else {
+    let Some(Ok(number)) = value.map(str::parse::<f64>) else {
         return String::new();
     };
-    match rule["chart_expression"].as_str().is_some_and(is_line_count) {
+    match chart_expression.is_some_and(is_line_count) {
         true if number.total_cmp(&1.0).is_eq() => "1 matching log line".to_owned(),
         true => format!("{number} matching log lines"),
         false => format!("value {number}"),
@@ -166,7 +169,7 @@ const SUMMARY_NAMES: [&str; 4] = ["summary", "title", "message", "description"];
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
+
     use strobe_rules::rule_file::RuleFile;
 
     #[test]
@@ -179,10 +182,7 @@ mod tests {
             let text = format!("groups: [{{name: g, rules: [{{alert: A, {condition}}}]}}]");
             let file = RuleFile::parse("f", text.as_bytes()).unwrap();
             let chart = &file.rules().next().unwrap().chart_expression;
-            assert_eq!(
-                summary_cell(&[], &json!({"value": value, "chart_expression": chart})),
-                wanted
-            );
+            assert_eq!(summary_cell(&[], Some(value), Some(chart)), wanted);
         }
     }
 }

@@ -78,8 +78,8 @@ pub(crate) fn run(args: &AlertsArgs) -> Result<ExitCode, CliError> {
 }
 
 /// Prints the warning that the broker has added to its answer to a change, if any.
-fn print_warning(answer: &serde_json::Value) {
-    if let Some(warning) = answer["warning"].as_str() {
+fn print_warning(warning: Option<&str>) {
+    if let Some(warning) = warning {
         crate::output::complain(&format!("warning: {warning}"));
     }
 }

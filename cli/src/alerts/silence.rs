@@ -2,11 +2,11 @@
 
 use crate::ask::BrokerTarget;
 use crate::client::{
-    BrokerRequest, ListingArgs, alert_count, author, cell, has_operator, items, partial_table,
-    time_cell, warn_of_host_label,
+    BrokerRequest, ListingArgs, alert_count, author, has_operator, partial_table, time_cell,
+    warn_of_host_label,
 };
 use crate::error::CliError;
-use serde_json::Value;
+use strobe_broker::answers::{ListedSilence, SavedSilence, SilenceList};
 
 /// `strobe silence`.
 #[derive(Debug, clap::Args)]
@@ -82,7 +82,7 @@ pub(crate) fn run(args: &SilenceArgs) -> Result<String, CliError> {
         Some(SilenceCommand::Add(args)) => add(args),
         Some(SilenceCommand::Export(to)) => export(to),
         Some(SilenceCommand::Expire { to, id }) => {
-            BrokerRequest::to("silences/expire").with("id", [id]).post(to)?;
+            BrokerRequest::to("silences/expire").with("id", [id]).send(to)?;
             Ok("Silence expired.".to_owned())
         }
     }
@@ -92,25 +92,21 @@ fn list(args: &SilenceListArgs) -> Result<String, CliError> {
     let states: &[&str] = if args.all { &[] } else { &["active", "pending"] };
     let request = BrokerRequest::to("silences").with("state", states).with("limit", [args.limit]);
 
-    request.list(&args.listing, |answer| {
+    request.list(&args.listing, |answer: &SilenceList| {
         let head = ["ID", "STATE", "MATCHERS", "FROM", "UNTIL", "ALERTS", "BY", "COMMENT"];
-        let rows: Vec<_> = items(&answer["silences"]).iter().map(silence_row).collect();
-        match answer["total"] == 0 {
+        let rows: Vec<_> = answer.silences.iter().map(silence_row).collect();
+        match answer.total == 0 {
             true => "No silences.".to_owned(),
-            false => partial_table(&head, &rows, &answer["total"]),
+            false => partial_table(&head, &rows, answer.total),
         }
     })
 }
 
 fn add(args: &NewSilenceArgs) -> Result<String, CliError> {
     args.matchers.iter().for_each(|word| crate::typed_values::warn_of_mistyped(word));
-    let zone = args
-        .repeat
-        .as_ref()
-        .map(|_| args.zone.clone().map_or_else(own_zone, Ok))
-        .transpose()
-        .map_err(CliError::library)?;
-    let silence = BrokerRequest::to("silences")
+    let zone =
+        args.repeat.as_ref().map(|_| args.zone.clone().map_or_else(own_zone, Ok)).transpose()?;
+    let SavedSilence { silence, exporter_matchers, warning } = BrokerRequest::to("silences")
         // A muted heartbeat would set off the dead man's switch.
         .with("filter", args.matchers.is_empty().then_some("alertname!=Heartbeat"))
         .with("repeat", &args.repeat)
@@ -124,11 +120,11 @@ fn add(args: &NewSilenceArgs) -> Result<String, CliError> {
         .with("starts_ms", args.from)
         .post(&args.to)?;
 
-    super::print_warning(&silence);
-    if silence["alerts"] == 0 {
+    super::print_warning(warning.as_deref());
+    if silence.alerts == 0 {
         warn_of_host_label(&args.matchers);
     }
-    if let Some(matchers) = silence["exporter_matchers"].as_array() {
+    if let Some(matchers) = exporter_matchers {
         crate::output::complain(&format!(
             "warning: this does not mute the host's local exporters; for those, add a silence with {}",
             Vec::from_iter(matchers.iter().map(quoted)).join(" ")
@@ -138,11 +134,11 @@ fn add(args: &NewSilenceArgs) -> Result<String, CliError> {
     // The count shows at once that a matcher is mistyped, or wider than was meant.
     Ok(format!(
         "Silence {} lasts from {} until {}{}. It currently mutes {}.",
-        cell(&silence["id"]),
-        time_cell(&silence["starts_ms"]),
-        time_cell(&silence["ends_ms"]),
+        silence.id,
+        time_cell(silence.starts_ms),
+        time_cell(silence.ends_ms),
         schedule_text(&silence),
-        alert_count(&silence["alerts"]),
+        alert_count(silence.alerts),
     ))
 }
 
@@ -150,20 +146,25 @@ fn export(to: &BrokerTarget) -> Result<String, CliError> {
     let mut commands = Vec::new();
     let mut offset = 0;
     loop {
-        let page = BrokerRequest::to("silences")
+        let SilenceList { silences, .. } = BrokerRequest::to("silences")
             .with("state", ["active", "pending"])
             .with("offset", [offset])
             .get(to)?;
-        let silences = items(&page["silences"]);
         if silences.is_empty() {
             return Ok(commands.join("\n"));
         }
         offset += silences.len();
 
-        for silence in silences.iter().filter(|silence| silence["repeat"].is_string()) {
-            let options = ["repeat", "zone", "comment", "by"]
-                .map(|key| format!("--{key}={}", quoted(&silence[key])));
-            let matchers = Vec::from_iter(items(&silence["matchers"]).iter().map(quoted));
+        for silence in silences.iter().filter(|silence| silence.repeat.is_some()) {
+            let options = [
+                ("repeat", silence.repeat.as_deref()),
+                ("zone", silence.zone.as_deref()),
+                ("comment", Some(&silence.comment)),
+                ("by", Some(&silence.by)),
+            ];
+            let options = options
+                .map(|(key, value)| format!("--{key}={}", quoted(value.unwrap_or_default())));
+            let matchers = Vec::from_iter(silence.matchers.iter().map(quoted));
             commands.push(format!(
                 "strobe silence add {} {}",
                 options.join(" "),
@@ -173,8 +174,8 @@ fn export(to: &BrokerTarget) -> Result<String, CliError> {
     }
 }
 
-fn quoted(value: &Value) -> String {
-    format!("'{}'", strobe_wire::foreign::line(&cell(value)).replace('\'', r"'\''"))
+fn quoted(text: impl AsRef<str>) -> String {
+    format!("'{}'", strobe_wire::foreign::line(text.as_ref()).replace('\'', r"'\''"))
 }
 
 fn own_zone() -> Result<String, CliError> {
@@ -186,25 +187,23 @@ fn own_zone() -> Result<String, CliError> {
     })
 }
 
-fn schedule_text(silence: &Value) -> String {
-    let times = silence["repeat"].as_str();
-    times
-        .map(|times| format!(", and repeats {times} {}", cell(&silence["zone"])))
-        .unwrap_or_default()
+fn schedule_text(silence: &ListedSilence) -> String {
+    let zone = silence.zone.as_deref().unwrap_or_default();
+    silence.repeat.as_ref().map(|times| format!(", and repeats {times} {zone}")).unwrap_or_default()
 }
 
-fn silence_row(silence: &Value) -> Vec<String> {
-    let mut matchers: Vec<String> = items(&silence["matchers"]).iter().map(cell).collect();
-    if silence["covers_exporters"] == true {
-        matchers.push("(and local exporters)".to_owned());
-    }
-    let mut row = vec![cell(&silence["id"]), cell(&silence["state"]), matchers.join(" ")];
-    row.extend([
-        time_cell(&silence["starts_ms"]),
-        time_cell(&silence["ends_ms"]) + &schedule_text(silence),
-    ]);
-    row.extend(["alerts", "by", "comment"].map(|key| cell(&silence[key])));
-    row
+fn silence_row(silence: &ListedSilence) -> Vec<String> {
+    let exporters = if silence.covers_exporters { " (and local exporters)" } else { "" };
+    vec![
+        silence.id.clone(),
+        silence.state.to_string(),
+        silence.matchers.join(" ") + exporters,
+        time_cell(silence.starts_ms),
+        time_cell(silence.ends_ms) + &schedule_text(silence),
+        silence.alerts.to_string(),
+        silence.by.clone(),
+        silence.comment.clone(),
+    ]
 }
 
 fn parse_time(text: &str) -> Result<i64, CliError> {

@@ -76,7 +76,7 @@ impl DownloadArgs {
         draw("");
 
         let downloaded = downloaded?;
-        downloaded.damage.iter().for_each(|place| output::complain(place));
+        downloaded.damage.iter().for_each(output::complain);
         if !downloaded.damage.is_empty() && !self.allow_damage {
             return Err("the archive is damaged; --allow-damage restores the rest".into());
         }

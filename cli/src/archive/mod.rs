@@ -174,10 +174,7 @@ fn show(status: &BucketStatus) -> ExitCode {
             "It holds {stored}. {evicted} of the history is only in the archive."
         ));
     }
-    status
-        .trouble()
-        .inspect(|why| output::complain(why))
-        .map_or(ExitCode::SUCCESS, |_| ExitCode::FAILURE)
+    status.trouble().inspect(output::complain).map_or(ExitCode::SUCCESS, |_| ExitCode::FAILURE)
 }
 
 fn folder_table(folders: &[FolderSummary]) -> String {

@@ -2,11 +2,12 @@
 
 use super::files::DashboardFileArgs;
 use crate::ask::{BrokerTarget, call_with_body, percent_encode};
-use crate::client::{BrokerRequest, cell, items, parse_answer};
+use crate::client::{BrokerRequest, cell, parse_answer};
 use crate::error::CliError;
 use crate::output::print;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use strobe_broker::answers::{DashboardList, SavedDashboard};
 use strobe_broker::dashboard_files::{DashboardFile, DashboardPath, indent, member};
 use strobe_wire::foreign;
 
@@ -58,8 +59,9 @@ pub(super) fn export(args: &DashboardExportArgs) -> Result<(), CliError> {
     let uids = match &args.uid {
         Some(uid) => vec![uid.clone()],
         None => {
-            let list = parse_answer(&BrokerRequest::to("dashboards").text(&args.to)?)?;
-            items(&list["dashboards"]).iter().map(|dashboard| cell(&dashboard["uid"])).collect()
+            let list: DashboardList =
+                parse_answer(&BrokerRequest::to("dashboards").text(&args.to)?)?;
+            list.dashboards.into_iter().map(|dashboard| dashboard.uid).collect()
         }
     };
 
@@ -105,9 +107,11 @@ fn import_file(
         _ => why,
     });
 
-    let saved = parse_answer(&answer?)?;
-    let (path, uid) = (place.path.display(), cell(&saved["uid"]));
-    print(&foreign::line(&format!("Imported {path} as {uid}, version {}.", saved["version"])));
+    let SavedDashboard { uid, version } = parse_answer(&answer?)?;
+    print(&foreign::line(&format!(
+        "Imported {} as {uid}, version {version}.",
+        place.path.display()
+    )));
     Ok(())
 }
 

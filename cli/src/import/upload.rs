@@ -105,7 +105,7 @@ pub(super) fn upload(
                 0 => return Err(why),
                 samples => refusals.samples += samples,
             }
-            refusals.first.get_or_insert(why.to_string());
+            refusals.first.get_or_insert_with(|| why.to_string());
         }
     }
     Ok(refusals)

@@ -3,11 +3,12 @@
 use super::apply::{post, print_warnings};
 use super::hosts::{hosts_with, warn_of_unknown_hosts};
 use crate::ask::BrokerTarget;
-use crate::client::{cell, items, parse_answer};
+use crate::client::{items, parse_answer};
 use crate::error::CliError;
 use crate::typed_values::{listed_names, parse_alternatives, parse_threshold};
 use clap::ArgGroup;
 use serde_json::{Value, json};
+use strobe_broker::answers::{CompiledRule, SavedRuleFile};
 use strobe_rules::default_rules::default_rule_names;
 
 #[derive(Debug, clap::Args)]
@@ -68,19 +69,19 @@ pub(super) fn run(args: &NewRuleArgs) -> Result<String, CliError> {
     rule["alert"] = json!(args.name);
     rule["labels"] = json!({ "severity": args.severity });
 
-    let compiled = post(&args.to, "compile", &json!({ "rule": rule }))?;
+    let CompiledRule { yaml, file, warnings, .. } =
+        post(&args.to, "compile", &json!({ "rule": rule }))?;
     warn_of_unknown_hosts(&args.to, listed_names(&[&args.host[..], &args.except].concat()).iter())?;
-    if print_warnings(&compiled["warnings"]) > 0 && !args.force {
+    if print_warnings(&warnings) > 0 && !args.force {
         return Err(CliError::Unconfirmed(
             "nothing was added; correct the rule, or add it anyway with --force",
         ));
     }
 
-    let file = cell(&compiled["file"]);
-    post(
+    post::<SavedRuleFile>(
         &args.to,
         "save",
-        &json!({ "name": file, "yaml": compiled["yaml"], "create": !args.force }),
+        &json!({ "name": file, "yaml": yaml, "create": !args.force }),
     )?;
     Ok(format!(
         "Added {}. `strobe rules show {file}` prints it, and `strobe rules remove {file}` removes it.",
@@ -89,7 +90,7 @@ pub(super) fn run(args: &NewRuleArgs) -> Result<String, CliError> {
 }
 
 fn threshold_rule(args: &NewRuleArgs, quantity: &str) -> Result<Value, CliError> {
-    let presets = parse_answer(include_str!("presets.json"))?;
+    let presets: Value = parse_answer(include_str!("presets.json"))?;
     let name = if quantity == "disk" { "filesystem" } else { quantity };
     let preset = items(&presets).iter().find(|preset| preset["name"] == name);
     let metric = preset.map_or_else(|| json!(quantity), |preset| preset["expression"].clone());

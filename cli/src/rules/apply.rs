@@ -2,12 +2,14 @@
 
 use super::check::{CheckedRuleFile, RuleDialect, contents, read_all};
 use crate::ask::{BrokerTarget, call, percent_encode};
-use crate::client::BrokerRequest;
+use crate::client::{BrokerRequest, parse_answer};
 use crate::error::CliError;
 use crate::output::{complain, print};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use strobe_broker::answers::{RuleFileText, SavedRuleFile};
+use strobe_rules::rehearsal::RehearsalReport;
 use strobe_wire::foreign;
 
 /// `strobe rules apply`.
@@ -67,8 +69,9 @@ pub(super) fn run(args: &RuleApplyArgs) -> Result<(), CliError> {
     }
 
     for (name, file) in &files {
-        let answer = post(&args.to, "save", &json!({ "name": name, "yaml": file.text }))?;
-        print_warnings(&answer["warnings"]);
+        let answer: SavedRuleFile =
+            post(&args.to, "save", &json!({ "name": name, "yaml": file.text }))?;
+        print_warnings(&answer.warnings);
         print(&format!("Applied {}: {}.", foreign::line(name), contents(&file.parsed)));
     }
     Ok(())
@@ -76,42 +79,42 @@ pub(super) fn run(args: &RuleApplyArgs) -> Result<(), CliError> {
 
 pub(super) fn show(args: &StoredFileArgs) -> Result<String, CliError> {
     let query = format!("name={}", percent_encode(&args.name));
-    let answer = parse_answer(&call(&args.to, "GET", "/api/strobe/v1/rules/file", &query)?)?;
-    let text = answer["yaml"].as_str().unwrap_or_default().replace("\r\n", "\n");
+    let answer: RuleFileText =
+        parse_answer(&call(&args.to, "GET", "/api/strobe/v1/rules/file", &query)?)?;
+    let text = answer.yaml.replace("\r\n", "\n");
     // Somebody else may have written the file, and its text must not steer the terminal.
     Ok(foreign::lines(text.trim_end()).into_owned())
 }
 
 pub(super) fn remove(args: &StoredFileArgs) -> Result<String, CliError> {
-    post(&args.to, "delete", &json!({ "name": args.name }))?;
+    post::<serde::de::IgnoredAny>(&args.to, "delete", &json!({ "name": args.name }))?;
     Ok(format!("Removed {}.", foreign::line(&args.name)))
 }
 
 /// Prints a list of sentences from the broker, and returns how many there were.
-pub(super) fn print_warnings(warnings: &Value) -> usize {
-    let warnings = warnings.as_array().map_or(&[][..], Vec::as_slice);
-    for warning in warnings.iter().filter_map(Value::as_str) {
+pub(super) fn print_warnings(warnings: &[String]) -> usize {
+    for warning in warnings {
         complain(&format!("warning: {}", foreign::line(warning)));
     }
     warnings.len()
 }
 
-pub(super) fn parse_answer(body: &str) -> Result<Value, CliError> {
-    serde_json::from_str(body).map_err(CliError::MalformedAnswer)
-}
-
 /// Tries the new and changed rules on the past. Names those that fire too often, and returns how many do.
 fn rehearse(to: &BrokerTarget, file: &CheckedRuleFile) -> Result<usize, CliError> {
     let request = json!({ "yaml": file.text, "only_changed": true, "budget": "15s" });
-    let answer = post(to, "rehearse", &request)?;
+    let answer: RehearsalReport = post(to, "rehearse", &request)?;
 
     // No warning means less if only a part of the week was looked at.
-    if answer["is_shortened"] == true {
-        print_warnings(&answer["notes"]);
+    if answer.is_shortened {
+        print_warnings(&answer.notes);
     }
-    Ok(print_warnings(&answer["warnings"]))
+    Ok(print_warnings(&answer.warnings))
 }
 
-pub(super) fn post(to: &BrokerTarget, action: &str, body: &Value) -> Result<Value, CliError> {
+pub(super) fn post<T: serde::de::DeserializeOwned>(
+    to: &BrokerTarget,
+    action: &str,
+    body: &Value,
+) -> Result<T, CliError> {
     BrokerRequest::to(&format!("rules/{action}")).post_json(to, body)
 }

@@ -3,11 +3,12 @@
 use super::apply::post;
 use super::hosts::warn_of_unknown_hosts;
 use crate::ask::BrokerTarget;
-use crate::client::{BrokerRequest, ListingArgs, cell, items};
+use crate::client::{BrokerRequest, ListingArgs};
 use crate::error::CliError;
 use crate::output::table;
 use crate::typed_values::{listed_names, parse_threshold};
 use serde_json::{Value, json};
+use strobe_broker::answers::{DefaultRuleList, ListedDefaultRule};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct DefaultRuleArgs {
@@ -36,22 +37,22 @@ pub(crate) struct RuleThresholdArgs {
 }
 
 pub(super) fn list(args: &ListingArgs) -> Result<String, CliError> {
-    let row = |rule: &Value| {
-        let threshold = &rule["threshold"];
-        let threshold = threshold["value"]
-            .as_f64()
-            .map(|value| format!("{value} {}", cell(&threshold["unit"])));
+    let row = |rule: &ListedDefaultRule| {
+        let threshold = rule
+            .threshold
+            .as_ref()
+            .map(|threshold| format!("{} {}", threshold.value, threshold.unit));
         vec![
-            cell(&rule["name"]),
+            rule.name.to_string(),
             state_of(rule),
             threshold.unwrap_or_default(),
-            cell(&rule["meaning"]),
+            rule.meaning.clone(),
         ]
     };
-    BrokerRequest::to("rules/defaults").list(args, |answer| {
+    BrokerRequest::to("rules/defaults").list(args, |answer: &DefaultRuleList| {
         table(
             &["RULE", "STATE", "THRESHOLD", "MEANING"],
-            &Vec::from_iter(items(&answer["rules"]).iter().map(row)),
+            &Vec::from_iter(answer.rules.iter().map(row)),
         )
     })
 }
@@ -82,7 +83,7 @@ pub(crate) fn set_always_on(
     host: &str,
     is_always_on: bool,
 ) -> Result<String, CliError> {
-    post(
+    post::<ListedDefaultRule>(
         to,
         "adjust",
         &json!({ "name": "HostLost", "hosts": [host], "is_always_on": is_always_on }),
@@ -96,25 +97,28 @@ pub(crate) fn set_always_on(
 
 fn adjust(args: &DefaultRuleArgs, mut change: Value) -> Result<String, CliError> {
     change["name"] = json!(args.name);
-    let rule = post(&args.to, "adjust", &change)?;
-    let meaning = if rule["is_enabled"] == true {
-        format!("\nIt reports: {}", cell(&rule["meaning"]))
-    } else {
-        String::new()
-    };
+    let rule: ListedDefaultRule = post(&args.to, "adjust", &change)?;
+    let meaning =
+        if rule.is_enabled { format!("\nIt reports: {}", rule.meaning) } else { String::new() };
     Ok(format!("{} is {}.{meaning}", args.name, state_of(&rule)))
 }
 
-fn state_of(rule: &Value) -> String {
-    let names = |hosts: &[Value]| Vec::from_iter(hosts.iter().map(cell)).join(", ");
-    let state = match items(&rule["except_hosts"]) {
-        _ if rule["is_locked"] == true => return "off by the broker's settings".to_owned(),
-        _ if rule["is_enabled"] == false => return "off".to_owned(),
-        [] => "on".to_owned(),
-        hosts => format!("on, except for {}", names(hosts)),
-    };
-    match items(&rule["not_always_on"]) {
-        [] => state,
-        hosts => format!("{state}; not always on: {}", names(hosts)),
+fn state_of(rule: &ListedDefaultRule) -> String {
+    if rule.is_locked {
+        return "off by the broker's settings".to_owned();
     }
+    if !rule.is_enabled {
+        return "off".to_owned();
+    }
+
+    let mut state = "on".to_owned();
+    for (words, hosts) in
+        [(", except for", &rule.except_hosts), ("; not always on:", &rule.not_always_on)]
+    {
+        if !hosts.is_empty() {
+            state +=
+                &format!("{words} {}", Vec::from_iter(hosts.iter().map(String::as_str)).join(", "));
+        }
+    }
+    state
 }

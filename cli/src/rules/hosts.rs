@@ -9,7 +9,7 @@ use serde_json::json;
 /// Returns the hosts for which an expression has a series now.
 pub(super) fn hosts_with(to: &BrokerTarget, promql: &str) -> Result<Vec<String>, CliError> {
     let query = format!("query={}", percent_encode(&format!("group by (instance) ({promql})")));
-    let answer = parse_answer(&call(to, "GET", "/api/v1/query", &query)?)?;
+    let answer: serde_json::Value = parse_answer(&call(to, "GET", "/api/v1/query", &query)?)?;
     Ok(items(&answer["data"]["result"])
         .iter()
         .map(|series| cell(&series["metric"]["instance"]))

@@ -1,7 +1,8 @@
 //! `strobe rules list`: the rules in force as a table.
 
-use super::apply::{parse_answer, print_warnings};
+use super::apply::print_warnings;
 use crate::ask::{BrokerTarget, call};
+use crate::client::{cell, items, parse_answer};
 use crate::error::CliError;
 use crate::output::table;
 use serde_json::Value;
@@ -23,8 +24,8 @@ pub(super) fn run(args: &RuleListArgs) -> Result<String, CliError> {
         return Ok(body);
     }
 
-    let answer = parse_answer(&body)?;
-    print_warnings(&answer["warnings"]);
+    let answer: Value = parse_answer(&body)?;
+    print_warnings(&Vec::from_iter(items(&answer["warnings"]).iter().map(cell)));
     let mut rows = Vec::new();
     for group in answer["groups"].as_array().into_iter().flatten() {
         rows.extend(group["rules"].as_array().into_iter().flatten().map(|rule| row(group, rule)));

@@ -35,8 +35,7 @@ pub(super) fn run(args: &RuleTestArgs) -> Result<(), CliError> {
     let (mut failed_files, mut passed_checks) = (0, 0);
     for path in &paths {
         let name = foreign::line(&path.to_string_lossy()).into_owned();
-        let Ok(outcome) =
-            run_file(path, args, &|test| chosen.is_match(test)).inspect_err(|why| complain(why))
+        let Ok(outcome) = run_file(path, args, &|test| chosen.is_match(test)).inspect_err(complain)
         else {
             failed_files += 1;
             continue;

@@ -10,7 +10,7 @@ use raft::eraftpb;
 
 /// An entry of the log.
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct EntryRecord {
+pub(crate) struct EntryRecord {
     #[prost(int32, tag = "1")]
     kind: i32,
     #[prost(uint64, tag = "2")]
@@ -23,7 +23,7 @@ pub struct EntryRecord {
 
 /// Term, vote and commit index.
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct HardStateRecord {
+pub(crate) struct HardStateRecord {
     #[prost(uint64, tag = "1")]
     term: u64,
     #[prost(uint64, tag = "2")]
@@ -34,7 +34,7 @@ pub struct HardStateRecord {
 
 /// Raft's configuration: its voters and learners.
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct ConfStateRecord {
+pub(crate) struct ConfStateRecord {
     #[prost(uint64, repeated, tag = "1")]
     voters: Vec<u64>,
     #[prost(uint64, repeated, tag = "2")]
@@ -49,7 +49,7 @@ pub struct ConfStateRecord {
 
 /// A change of the configuration.
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct ConfChangeRecord {
+pub(crate) struct ConfChangeRecord {
     #[prost(int32, tag = "1")]
     transition: i32,
     #[prost(message, repeated, tag = "2")]
@@ -58,7 +58,7 @@ pub struct ConfChangeRecord {
 
 /// The change of one node within a [`ConfChangeRecord`].
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct NodeChangeRecord {
+pub(crate) struct NodeChangeRecord {
     #[prost(int32, tag = "1")]
     kind: i32,
     #[prost(uint64, tag = "2")]
@@ -67,7 +67,7 @@ pub struct NodeChangeRecord {
 
 /// The log position and configuration of a snapshot. Its data is sent separately.
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct SnapshotMetaRecord {
+pub(crate) struct SnapshotMetaRecord {
     #[prost(message, optional, tag = "1")]
     conf: Option<ConfStateRecord>,
     #[prost(uint64, tag = "2")]
@@ -78,7 +78,7 @@ pub struct SnapshotMetaRecord {
 
 /// A raft message between two brokers.
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct MessageRecord {
+pub(crate) struct MessageRecord {
     #[prost(int32, tag = "1")]
     kind: i32,
     #[prost(uint64, tag = "2")]
@@ -117,8 +117,7 @@ pub struct MessageRecord {
 pub struct CodecError(&'static str);
 
 /// Encodes a log entry for the store.
-#[must_use]
-pub fn entry_bytes(entry: &eraftpb::Entry) -> Vec<u8> {
+pub(crate) fn entry_bytes(entry: &eraftpb::Entry) -> Vec<u8> {
     EntryRecord::from_raft(entry).encode_to_vec()
 }
 
@@ -131,8 +130,7 @@ pub fn entry(bytes: &[u8]) -> Result<eraftpb::Entry, CodecError> {
 }
 
 /// Encodes a hard state for the store.
-#[must_use]
-pub fn hard_bytes(hard: &eraftpb::HardState) -> Vec<u8> {
+pub(crate) fn hard_bytes(hard: &eraftpb::HardState) -> Vec<u8> {
     HardStateRecord { term: hard.term, vote: hard.vote, commit: hard.commit }.encode_to_vec()
 }
 
@@ -148,8 +146,7 @@ pub fn hard(bytes: &[u8]) -> Result<eraftpb::HardState, CodecError> {
 }
 
 /// Encodes a configuration for the store.
-#[must_use]
-pub fn conf_bytes(conf: &eraftpb::ConfState) -> Vec<u8> {
+pub(crate) fn conf_bytes(conf: &eraftpb::ConfState) -> Vec<u8> {
     ConfStateRecord::from_raft(conf).encode_to_vec()
 }
 
@@ -237,8 +234,7 @@ impl ConfStateRecord {
 
 impl MessageRecord {
     /// Converts a message of raft. A snapshot's data is left out.
-    #[must_use]
-    pub fn of(message: &eraftpb::Message) -> Self {
+    pub(crate) fn of(message: &eraftpb::Message) -> Self {
         let meta = message.snapshot.as_ref().map(|snapshot| {
             let meta = snapshot.get_metadata();
             let conf = Some(ConfStateRecord::from_raft(meta.get_conf_state()));
@@ -268,7 +264,7 @@ impl MessageRecord {
     ///
     /// # Errors
     /// The message or one of its entries has a type that brokers do not send to each other.
-    pub fn into_raft(self, data: Bytes) -> Result<eraftpb::Message, CodecError> {
+    pub(crate) fn into_raft(self, data: Bytes) -> Result<eraftpb::Message, CodecError> {
         let mut message = eraftpb::Message::default();
         message.set_msg_type(peer_message_type(self.kind).ok_or(CodecError("message"))?);
         message.to = self.to;

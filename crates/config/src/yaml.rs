@@ -13,6 +13,5 @@ mod tests;
 
 pub use go_value::structure_of;
 pub use node::{YamlEntry, YamlNode};
-pub use problem::FileProblem;
-pub use problem::{printable, suggestion};
+pub use problem::{FileProblem, printable, suggestion};
 pub use tree_builder::parse;

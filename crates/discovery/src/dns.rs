@@ -53,7 +53,8 @@ pub struct SrvRecord {
 ///
 /// # Errors
 /// `name` is not a valid DNS name.
-pub fn ask_srv(id: u16, name: &str) -> Result<Vec<u8>, DnsError> {
+#[cfg(test)]
+pub(crate) fn ask_srv(id: u16, name: &str) -> Result<Vec<u8>, DnsError> {
     encode_question(id, name, TYPE::SRV)
 }
 
@@ -68,7 +69,7 @@ pub(crate) fn encode_question(id: u16, name: &str, kind: TYPE) -> Result<Vec<u8>
 ///
 /// # Errors
 /// The response is malformed, negative, truncated, or belongs to another query.
-pub fn read_srv(message: &[u8], id: u16, name: &str) -> Result<Vec<SrvRecord>, DnsError> {
+pub(crate) fn read_srv(message: &[u8], id: u16, name: &str) -> Result<Vec<SrvRecord>, DnsError> {
     let packet = checked_response(message, id, name)?;
     let mut services: Vec<SrvRecord> = packet
         .answers
@@ -133,7 +134,7 @@ pub(crate) fn is_truncated(message: &[u8], id: u16) -> bool {
 /// Send [`Self::first`] and pass the responses to [`Self::take`]. Repeat with [`Self::next`] while it
 /// returns a query, then read [`Self::found`].
 #[derive(Debug)]
-pub struct MdnsAnswers {
+pub(crate) struct MdnsAnswers {
     services: BTreeSet<String>,
     /// Host name and port by instance name; `None` until the SRV record has arrived.
     instances: BTreeMap<String, Option<(String, u16)>>,
@@ -142,8 +143,7 @@ pub struct MdnsAnswers {
 
 impl MdnsAnswers {
     /// Starts a search for services named like `_ssh._tcp.local`.
-    #[must_use]
-    pub fn new(services: &[String]) -> Self {
+    pub(crate) fn new(services: &[String]) -> Self {
         let services = services.iter().map(|service| normalize(service)).collect();
         Self { services, instances: BTreeMap::new(), addresses: BTreeMap::new() }
     }
@@ -152,13 +152,13 @@ impl MdnsAnswers {
     ///
     /// # Errors
     /// A service name is not a valid DNS name.
-    pub fn first(&self) -> Result<Vec<u8>, DnsError> {
+    pub(crate) fn first(&self) -> Result<Vec<u8>, DnsError> {
         let services = self.services.iter();
         encode_query(&services.map(|service| (service.as_str(), TYPE::PTR)).collect::<Vec<_>>())
     }
 
     /// Takes in a received message. Malformed messages and instances of other services are ignored.
-    pub fn take(&mut self, message: &[u8]) {
+    pub(crate) fn take(&mut self, message: &[u8]) {
         let Ok(packet) = Packet::parse(message) else { return };
         if !packet.has_flags(PacketFlag::RESPONSE) {
             return;
@@ -193,8 +193,7 @@ impl MdnsAnswers {
     }
 
     /// Encodes a query for the records that are still missing. Returns `None` if there are none.
-    #[must_use]
-    pub fn next(&self) -> Option<Vec<u8>> {
+    pub(crate) fn next(&self) -> Option<Vec<u8>> {
         // A set, because several instances may be on the same machine.
         let mut wanted: BTreeSet<(&String, u16)> = BTreeSet::new();
         for (instance, endpoint) in &self.instances {
@@ -218,8 +217,7 @@ impl MdnsAnswers {
     }
 
     /// Returns the machines found so far, sorted by name.
-    #[must_use]
-    pub fn found(&self) -> Vec<FoundMachine> {
+    pub(crate) fn found(&self) -> Vec<FoundMachine> {
         let machine = |(target, port): &(String, u16)| {
             let name = target.strip_suffix(".local").unwrap_or(target);
             let address = self.addresses.get(target).copied();

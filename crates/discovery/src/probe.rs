@@ -36,7 +36,7 @@ impl ProbeTarget<'_> {
     ///
     /// # Errors
     /// Why it failed, worded as the second half of a sentence.
-    pub fn try_check(&self, check: &HealthCheck) -> Result<(), CheckError> {
+    pub(crate) fn try_check(&self, check: &HealthCheck) -> Result<(), CheckError> {
         let until = (self.clock)() + self.patience;
         match check {
             HealthCheck::Tcp { port } => self.connect(*port).map(drop),

@@ -35,7 +35,7 @@ pub enum RangeError {
 
 impl AddressRange {
     /// Iterates over the host addresses, leaving out IPv4's network and broadcast addresses.
-    pub fn addresses(self) -> impl Iterator<Item = IpAddr> {
+    pub(crate) fn addresses(self) -> impl Iterator<Item = IpAddr> {
         let bits = self.host_bits();
         let count = 1_u32 << bits;
 

@@ -7,11 +7,10 @@ use crate::range::AddressRange;
 use mio::net::TcpStream;
 use mio::{Events, Interest, Poll, Token};
 use std::collections::BTreeMap;
-use std::fmt;
-use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
+use std::{fmt, io};
 
 /// What is scanned, and how fast.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -10,7 +10,7 @@
 
 mod layout;
 
-pub use layout::{BucketLayout, BucketSign, BucketSpan, CUSTOM_SCHEMA};
+pub(crate) use layout::{BucketLayout, BucketSign, BucketSpan, CUSTOM_SCHEMA};
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -233,7 +233,7 @@ impl fmt::Display for HistogramPart {
 /// The label that tells the series of one histogram apart.
 pub const PART_LABEL: &str = "__bucket__";
 /// Prometheus' stale marker.
-pub const STALE: f64 = f64::from_bits(0x7ff0_0000_0000_0002);
+pub(crate) const STALE: f64 = f64::from_bits(0x7ff0_0000_0000_0002);
 /// The most buckets with observations, after the resolution is lowered.
 const BUCKETS_MAX: usize = 1024;
 /// The share by which counts that are not whole numbers may fail to add up.

@@ -16,8 +16,7 @@ mod bound;
 mod line;
 mod series;
 
-pub use bound::{BoundLabel, bound_text, normalized_bound};
-pub use line::file_lines;
-pub use line::{TextLine, TextMetadata, TextSample, exposition_lines};
-pub use series::parse_written_series;
-pub use series::{SeriesName, parse_series, rename_reserved_labels};
+pub(crate) use bound::bound_text;
+pub use bound::{BoundLabel, normalized_bound};
+pub use line::{TextLine, TextMetadata, TextSample, exposition_lines, file_lines};
+pub use series::{SeriesName, parse_series, parse_written_series, rename_reserved_labels};

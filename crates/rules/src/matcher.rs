@@ -70,8 +70,7 @@ impl LabelMatcher {
     }
 
     /// Returns about how much memory its regular expression takes in use, if it has one.
-    #[must_use]
-    pub fn pattern_bytes(&self) -> usize {
+    pub(crate) fn pattern_bytes(&self) -> usize {
         self.pattern.as_ref().map_or(0, |pattern| pattern.estimated_bytes)
     }
 

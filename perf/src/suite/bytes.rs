@@ -12,11 +12,10 @@ use crate::process::OwnedProcess;
 use crate::report::MarkdownTable;
 use crate::run;
 use serde_json::json;
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
+use std::{fs, io};
 use strobe_broker::remote_write;
 use strobe_store::{OpenedStore, RemoteSeries, ScanBuffers, ScanLimits, StoreConfig, TimeRange};
 

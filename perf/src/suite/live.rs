@@ -8,22 +8,20 @@
 
 use super::{BenchPaths, Measurement, format_number, row};
 use crate::broker::BrokerProcess;
-use crate::process::OwnedProcess;
-use crate::process::ProcessMeter;
+use crate::process::{OwnedProcess, ProcessMeter};
 use crate::report::MarkdownTable;
 use crate::rows::SectionLayout;
 use crate::run::{self, FleetLoad, hosts, load};
 use hdrhistogram::Histogram;
 use serde_json::json;
-use std::fs;
 use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
 use std::time::Duration;
+use std::{fs, thread};
 use strobe_wire::ids::HostId;
 use tungstenite::client::IntoClientRequest;
 use tungstenite::{Message, WebSocket};

@@ -293,6 +293,6 @@ fn ms(us: u64) -> f64 {
 }
 
 /// How long before the end of a window a run begins that is to include its sealing.
-pub const BEFORE_SEAL: Duration = Duration::from_secs(60);
+pub(crate) const BEFORE_SEAL: Duration = Duration::from_secs(60);
 /// Time for the last acknowledgements.
 const DRAIN: Duration = Duration::from_secs(15);

@@ -24,9 +24,8 @@ use crate::installed::found_peers;
 use crate::report::MarkdownTable;
 use crate::run;
 use serde_json::{Value, json};
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 /// Where programs are found and results go.
 #[derive(Clone, Debug)]
@@ -57,7 +56,7 @@ impl BenchPaths {
     ///
     /// # Errors
     /// It is not built.
-    pub fn program(&self, name: &str) -> Result<PathBuf, String> {
+    pub(crate) fn program(&self, name: &str) -> Result<PathBuf, String> {
         let path = self.programs.join(name);
         if path.exists() {
             return Ok(path);
@@ -101,8 +100,7 @@ impl BenchPaths {
 }
 
 /// Describes this machine: cores, processor, memory, kernel and load.
-#[must_use]
-pub fn machine() -> Value {
+pub(crate) fn machine() -> Value {
     let text = |path: &str| fs::read_to_string(path).unwrap_or_default();
     let cpuinfo = text("/proc/cpuinfo");
     let model = cpuinfo.lines().find_map(|line| line.strip_prefix("model name")?.split_once(": "));
@@ -157,8 +155,7 @@ fn portable_command(command: &str) -> String {
 }
 
 /// Returns the first line that a program prints for `--version`.
-#[must_use]
-pub fn version_of(program: &Path) -> Option<String> {
+pub(crate) fn version_of(program: &Path) -> Option<String> {
     let text = output_of(program, "--version")?;
     text.lines().map(str::trim).find(|line| !line.is_empty()).map(str::to_owned)
 }

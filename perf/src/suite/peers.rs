@@ -18,7 +18,7 @@ use strobe_wire::schema;
 
 /// What a peer cost.
 #[derive(Clone, Copy, Debug)]
-pub struct PeerCost {
+pub(crate) struct PeerCost {
     /// The peer that was measured.
     pub kind: PeerKind,
     /// Its CPU, µs a sample.
@@ -51,7 +51,7 @@ struct WriteBatch {
 ///
 /// # Errors
 /// It cannot be started, or refuses a request.
-pub fn feed(
+pub(crate) fn feed(
     kind: PeerKind,
     model: &Arc<HostModel>,
     agents: usize,

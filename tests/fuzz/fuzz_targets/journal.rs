@@ -35,7 +35,8 @@ fuzz_target!(|data: &[u8]| {
     let mut written = HashSet::<Vec<u8>>::new();
     let mut pending = Vec::new();
     let RecoveredJournal { mut journal, .. } =
-        Journal::recover(&dir, strobe_journal::ScanBounds::WIDE,  &mut |_, _| ()).expect("a new directory opens");
+        Journal::recover(&dir, strobe_journal::ScanBounds::WIDE, &mut |_, _| ())
+            .expect("a new directory opens");
     for _ in 0..64 {
         let Ok(op) = Op::arbitrary(&mut ops) else { break };
         match op {
@@ -90,8 +91,10 @@ fuzz_target!(|data: &[u8]| {
                 let mut records = Vec::new();
                 fs::write(dir.join("0000000000000000.log"), &bytes).expect("there is room");
                 RecoveredJournal { journal, .. } =
-                    Journal::recover(&dir, strobe_journal::ScanBounds::WIDE,  &mut |_, record| records.push(record.to_vec()))
-                        .expect("it always opens");
+                    Journal::recover(&dir, strobe_journal::ScanBounds::WIDE, &mut |_, record| {
+                        records.push(record.to_vec());
+                    })
+                    .expect("it always opens");
                 // Who writes a right checksum may write a record.
                 written.extend(records);
                 broken = true;
@@ -108,8 +111,10 @@ fuzz_target!(|data: &[u8]| {
 fn reopen(dir: &Path, whole: &[Vec<u8>], written: &HashSet<Vec<u8>>, broken: bool) -> Journal {
     let mut found = Vec::new();
     let RecoveredJournal { journal, damage } =
-        Journal::recover(dir, strobe_journal::ScanBounds::WIDE,  &mut |_, record| found.push(record.to_vec()))
-            .expect("it always opens");
+        Journal::recover(dir, strobe_journal::ScanBounds::WIDE, &mut |_, record| {
+            found.push(record.to_vec());
+        })
+        .expect("it always opens");
     assert!(found.iter().all(|record| written.contains(record)), "a record nobody wrote");
     if !broken {
         assert_eq!((found.as_slice(), damage.len()), (whole, 0));

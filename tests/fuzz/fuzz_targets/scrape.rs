@@ -2,10 +2,10 @@
 //! series changes no sample.
 #![no_main]
 
-use strobe_scrape::dialect::ScrapeDialect;
 use libfuzzer_sys::fuzz_target;
 use strobe_scrape::cache::{ScrapeCounts, SeriesCache};
 use strobe_scrape::config::PrometheusConfig;
+use strobe_scrape::dialect::ScrapeDialect;
 use strobe_scrape::exposition::ExpositionReader;
 use strobe_scrape::groups::TargetGroup;
 use strobe_scrape::kubernetes::config::ObjectKind;
@@ -37,7 +37,7 @@ fuzz_target!(|data: &[u8]| {
         let reader = ExpositionReader::new(job, "", body);
         drop(reader.metadata());
         let [cached, fresh] = [&mut kept, &mut SeriesCache::new(TargetId::of)].map(|cache| {
-            let content = cache.read(job, &target, reader.clone(),  &mut ScrapeCounts::default());
+            let content = cache.read(job, &target, reader.clone(), &mut ScrapeCounts::default());
             content.map(|content| format!("{:?}", content.samples))
         });
         assert_eq!(cached, fresh);

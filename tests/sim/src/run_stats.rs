@@ -25,12 +25,6 @@ impl RunStats {
         self.counts.iter().map(|(&what, &count)| (what, count))
     }
 
-    /// The number of faults of all kinds.
-    #[must_use]
-    pub fn troubles(&self) -> u64 {
-        TROUBLES.iter().map(|what| self.of(what)).sum()
-    }
-
     /// Adds the stats of another run.
     pub fn add(&mut self, other: &Self) {
         for (what, count) in &other.counts {

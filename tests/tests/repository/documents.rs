@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use strobe_broker::cluster::findings::CODES;
+use strobe_broker::findings::CODES;
 use strobe_wire::settings::SettingKey;
 
 fn root() -> PathBuf {
@@ -104,7 +104,8 @@ fn every_command_is_in_the_manual() {
 #[test]
 fn links_lead_somewhere() {
     let mut pages = pages_below(&root().join("docs"));
-    let at_the_root = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md"];
+    let at_the_root =
+        ["README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"];
     pages.extend(at_the_root.map(|name| root().join(name)));
 
     let texts: BTreeMap<PathBuf, String> =

@@ -107,7 +107,7 @@ fn pages_are_what_they_were() {
         same(&name, &store.page(&wanted, &|| false).expect("it is made"));
         let elsewhere = PeerParts::new(ALL, false);
         let said = elsewhere.take(&golden(&name)).expect("it is read");
-        assert_eq!((said.next, said.coarser_ms, said.notes), (None, None, vec![]));
+        assert_eq!((said.next, said.notes), (None, vec![]));
         let wanted: Vec<(i64, f64)> = (0..ROWS).map(|n| (T0 + n * 1000, load(n))).collect();
         assert_eq!(read(&other.with(elsewhere)), wanted, "{name}");
     }

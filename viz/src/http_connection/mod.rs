@@ -33,8 +33,9 @@ mod request;
 mod sender;
 mod sites;
 
-pub use request::{FrontLimits, HEADERS_MAX, HostPolicy, HttpMethod, HttpRefusal, HttpRequest};
-pub use sites::OWN_PAGE;
+pub(crate) use request::HEADERS_MAX;
+pub use request::{FrontLimits, HostPolicy, HttpMethod, HttpRefusal, HttpRequest};
+pub(crate) use sites::OWN_PAGE;
 
 pub(crate) use attempt::AttemptId;
 pub(crate) use head::{RequestHead, TailHandshake};
@@ -224,8 +225,7 @@ impl HttpConnection {
     }
 
     /// Whether there is room for more bytes now.
-    #[must_use]
-    pub fn wants_read(&self, limits: &FrontLimits) -> bool {
+    pub(crate) fn wants_read(&self, limits: &FrontLimits) -> bool {
         match &self.state {
             HttpState::Head { .. } | HttpState::Chunks { .. } | HttpState::Busy { .. } => {
                 self.buffer.len() <= limits.head_bytes_max
@@ -238,8 +238,7 @@ impl HttpConnection {
     }
 
     /// The announced size of the body being read, which the event loop counts against its memory budget.
-    #[must_use]
-    pub fn claimed(&self) -> usize {
+    pub(crate) fn claimed(&self) -> usize {
         match &self.state {
             HttpState::Body { body_bytes, .. } => *body_bytes,
             HttpState::Chunks { request, .. } => request.body.len(),
@@ -265,8 +264,7 @@ impl HttpConnection {
     }
 
     /// When [`Self::poll`] must be called even if no byte comes.
-    #[must_use]
-    pub fn timeout(&self) -> Option<u64> {
+    pub(crate) fn timeout(&self) -> Option<u64> {
         match &self.state {
             HttpState::Head { deadline_ms, .. }
             | HttpState::Held { deadline_ms, .. }

@@ -107,4 +107,4 @@ impl HttpMethod {
 }
 
 /// The most headers that can be configured: the parser's array on the stack.
-pub const HEADERS_MAX: usize = 64;
+pub(crate) const HEADERS_MAX: usize = 64;

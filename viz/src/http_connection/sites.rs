@@ -125,4 +125,4 @@ fn other_site(details: &str) -> Result<(), HttpRefusal> {
 }
 
 /// The cookie that comes with the dashboard's page.
-pub const OWN_PAGE: &str = "strobe_page";
+pub(crate) const OWN_PAGE: &str = "strobe_page";

@@ -160,7 +160,7 @@ impl LiveView {
     }
 
     /// Sets what a watcher may see from now on. If that is a change, it gets its table or snapshot anew.
-    pub fn set_scope(
+    pub(crate) fn set_scope(
         &mut self,
         now_ms: i64,
         id: WatcherId,
@@ -179,7 +179,7 @@ impl LiveView {
     }
 
     /// Removes a watcher.
-    pub fn close(&mut self, id: WatcherId) {
+    pub(crate) fn close(&mut self, id: WatcherId) {
         self.watchers.remove(&id);
 
         // The id will be reused, and the request must not be made in the name of its next owner.
@@ -218,12 +218,12 @@ impl LiveView {
 
     /// Sets why the broker is unreachable, or that it is not. Watchers of the fleet are told with the next
     /// tick.
-    pub fn trouble(&mut self, trouble: Option<String>) {
+    pub(crate) fn trouble(&mut self, trouble: Option<String>) {
         self.trouble = trouble;
     }
 
     /// Returns the next history request to send to the broker, if any.
-    pub fn poll_ask(&mut self) -> Option<HistoryRequest> {
+    pub(crate) fn poll_ask(&mut self) -> Option<HistoryRequest> {
         self.history_requests.pop()
     }
 
@@ -235,7 +235,7 @@ impl LiveView {
     }
 
     /// Applies an update from the backend.
-    pub fn update(&mut self, now_ms: i64, update: FeedUpdate, out: &mut Vec<OutgoingText>) {
+    pub(crate) fn update(&mut self, now_ms: i64, update: FeedUpdate, out: &mut Vec<OutgoingText>) {
         match update {
             FeedUpdate::Host(info) => self.on_host(info),
             FeedUpdate::Schema(schema) => self.on_schema(now_ms, schema),
@@ -504,7 +504,7 @@ impl LiveView {
 const FLEET_HISTORY_HOSTS_MAX: usize = 500;
 
 /// The largest message that a browser may send, in bytes.
-pub const REQUEST_BYTES_MAX: usize = 16 << 10;
+pub(crate) const REQUEST_BYTES_MAX: usize = 16 << 10;
 
 #[cfg(test)]
 mod tests;

@@ -203,7 +203,7 @@ impl EventLoop {
             GrantVerdict::Stranger => return self.end_stream(slot, StreamEnding::SignedOut),
             GrantVerdict::Forbidden => return self.end_stream(slot, StreamEnding::Forbidden),
             GrantVerdict::Unknown if self.access.asks_sign_in => return,
-            // An open listener's streams outlast the broker, and work with an older one.
+            // An open listener's streams outlast the broker.
             GrantVerdict::Unknown => lease.only.clone(),
         };
         lease.unconfirmed_since_ms = None;

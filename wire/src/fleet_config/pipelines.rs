@@ -104,8 +104,6 @@ scores = false
         );
         assert_eq!(config.of_brokers().len(), 1);
         assert_eq!(config.of_host(&Hello::default()).len(), 1);
-        assert!(config.configures_logs());
-        assert!(!FleetConfig::read("pipeline = []").unwrap().configures_logs());
     }
 
     #[test]

@@ -70,8 +70,8 @@ impl SharedFrame {
     }
 
     /// Like [`Self::bytes`], by value.
-    #[must_use]
-    pub fn into_bytes(self) -> Bytes {
+    #[cfg(test)]
+    pub(crate) fn into_bytes(self) -> Bytes {
         self.bytes
     }
 

@@ -163,6 +163,6 @@ impl QuicLink {
 }
 
 /// The number of handshakes, begun or waiting, from which a client must prove its address before it costs memory.
-pub const HANDSHAKES_BEFORE_RETRY: usize = 512;
+pub(crate) const HANDSHAKES_BEFORE_RETRY: usize = 512;
 /// Each leads to a dozen datagrams, and a turn reads 256 from all peers.
 pub(super) const HANDSHAKES_PER_TURN: usize = 8;

@@ -21,7 +21,7 @@ impl QuicLink {
     }
 
     /// Reports that a datagram to `remote` was answered with "port unreachable".
-    pub fn on_port_unreachable(&mut self, now: Instant, remote: SocketAddr) {
+    pub(crate) fn on_port_unreachable(&mut self, now: Instant, remote: SocketAddr) {
         // A socket of both families reports IPv4 addresses in their IPv6 form.
         let canonical = |at: SocketAddr| SocketAddr::new(at.ip().to_canonical(), at.port());
 

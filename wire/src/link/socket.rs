@@ -208,12 +208,6 @@ impl LinkSocket {
         }
     }
 
-    /// Datagrams the kernel refused to send.
-    #[must_use]
-    pub fn dropped(&self) -> u64 {
-        self.dropped
-    }
-
     /// Returns how many datagrams have come since the last call.
     pub fn take_received_count(&mut self) -> u64 {
         std::mem::take(&mut self.received)

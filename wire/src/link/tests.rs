@@ -9,7 +9,9 @@ mod secrets;
 mod timers;
 mod versions;
 
+use super::accept::HANDSHAKES_BEFORE_RETRY;
 use super::endpoint::RESPONSES_MAX;
+use super::transport::KEEP_ALIVE;
 use super::*;
 use crate::ids::HostId;
 use crate::message::{ControlMessage, IncomingMessage, MessageReader, encode, frame_prefix};

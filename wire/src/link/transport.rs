@@ -80,7 +80,7 @@ pub(super) fn transport_config(side: LinkSide, end: ConnectionEnd) -> TransportC
 }
 
 /// A client pings after this much silence, so that both ends and NATs keep the connection.
-pub const KEEP_ALIVE: Duration = Duration::from_secs(5);
+pub(crate) const KEEP_ALIVE: Duration = Duration::from_secs(5);
 /// A connection is over after a silence of this long: three lost keep-alives.
 pub const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
 const _: () = assert!(2 * KEEP_ALIVE.as_secs() < IDLE_TIMEOUT.as_secs());

@@ -23,8 +23,7 @@ impl<'a> LogMetadata<'a> {
     }
 
     /// Returns whether the bytes are whole fields and nothing else.
-    #[must_use]
-    pub fn is_valid(self) -> bool {
+    pub(crate) fn is_valid(self) -> bool {
         let mut rest = self.0;
         while !rest.is_empty() {
             if MetadataField::take(&mut rest).is_none() {

@@ -407,7 +407,7 @@ impl PreviousEntries {
 /// The most columns of one source: enough for the cores of the largest machine, and for large text files.
 pub(crate) const COLUMNS_MAX: usize = PARTS_MAX * SECTION_COLUMNS_MAX;
 /// The most full parts that a section's columns may fill.
-pub const PARTS_MAX: usize = if cfg!(feature = "small") { 16 } else { 128 };
+pub(crate) const PARTS_MAX: usize = if cfg!(feature = "small") { 16 } else { 128 };
 /// How many entries after the cursor are compared before the index is asked.
 const NEAR_ENTRIES: usize = 8;
 /// A mount's key is its device, mount point and type: two paths at most.

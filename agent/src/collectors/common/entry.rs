@@ -241,8 +241,7 @@ impl Collector {
     }
 
     /// Returns whether the configuration may give it an interval.
-    #[must_use]
-    pub fn has_interval(&self) -> bool {
+    pub(crate) fn has_interval(&self) -> bool {
         !matches!(self.source, CollectorSource::Polled(_))
     }
 

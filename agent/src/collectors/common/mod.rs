@@ -26,7 +26,6 @@ mod stateful;
 mod top_k;
 mod value_file;
 
-pub use column_values::PARTS_MAX;
 #[cfg(test)]
 pub(crate) use column_values::{ColumnEntry, ParseOutcome};
 

@@ -70,7 +70,7 @@ impl ExecInput {
             }
             CommandExit::Code(code) => {
                 // What cannot be decoded as a whole may still have valid lines.
-                let text = text_file::decode(&output);
+                let text = text_file::decode(output);
                 let output = text.as_ref().map_or(output, |text| text.as_bytes());
                 match self.parse_output(*code, output) {
                     Ok(()) if self.series_table.restart_if_refused() => {

@@ -223,7 +223,7 @@ impl LogSocketInput {
         let imposed = [LogLabel::new("input", "socket"), LogLabel::new("uid", uid.to_string())];
         let runs = decode_client_batch(body, &imposed).map_err(|error| match error {
             ClientBatchError::Invalid(why) => ClientReply::Refused(why),
-            other => ClientReply::Retry(other.to_string()),
+            ClientBatchError::Version(_) => ClientReply::Retry(error.to_string()),
         })?;
         self.quotas.admit(uid, &runs[0], now_ns).map_err(ClientReply::Retry)?;
 

@@ -18,7 +18,7 @@ pub struct AuditHead {
 
 /// A point of the hash chain that the brokers have agreed on.
 #[derive(Clone, Copy, Debug)]
-pub struct AuditAnchor<'a> {
+pub(crate) struct AuditAnchor<'a> {
     /// The number of entries up to that point.
     pub entries: u64,
     /// The hash of the last of them.

@@ -17,9 +17,9 @@ pub(crate) mod search;
 mod shared;
 pub(crate) mod tally;
 
-pub use chain::{AuditAnchor, AuditHead};
-pub use record::AuditEntry;
-pub use shared::AuditLog;
+pub(crate) use chain::AuditAnchor;
+pub use chain::AuditHead;
+pub(crate) use shared::AuditLog;
 
 #[cfg(test)]
 mod tests;

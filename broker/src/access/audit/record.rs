@@ -4,53 +4,33 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use strobe_wire::secret_url::without_secrets;
 
-/// One audited request.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct AuditEntry {
-    /// Its position in the log, from 1.
-    pub n: u64,
-    /// Its wall time.
-    pub at_ms: i64,
-    /// The system user who made the request.
-    pub who: String,
-    /// What was asked.
-    pub what: String,
-    /// The host, broker or version concerned, if any.
-    pub on: String,
-    /// What came of it.
-    pub outcome: String,
-    /// The hash over the previous hash and this entry.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub hash: String,
-}
-
 /// An entry of the audit log, including the fields that only some entries have.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, schemars::JsonSchema)]
-pub(crate) struct AuditRecord {
-    pub(crate) n: u64,
-    pub(crate) at_ms: i64,
-    pub(crate) who: String,
-    pub(crate) what: String,
-    pub(crate) on: String,
-    pub(crate) outcome: String,
+pub struct AuditRecord {
+    pub n: u64,
+    pub at_ms: i64,
+    pub who: String,
+    pub what: String,
+    pub on: String,
+    pub outcome: String,
     /// The client's IP address.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) from: Option<String>,
+    pub from: Option<String>,
     /// How the requester was recognised.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) via: Option<String>,
+    pub via: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) role: Option<String>,
+    pub role: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) before: Option<Value>,
+    pub before: Option<Value>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) after: Option<Value>,
+    pub after: Option<Value>,
     /// How many calls the entry stands for, if it is a sum.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) count: Option<u64>,
+    pub count: Option<u64>,
     /// This stays the last field: it covers the text before it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub(crate) hash: String,
+    pub hash: String,
 }
 
 impl AuditRecord {
@@ -78,12 +58,6 @@ impl AuditRecord {
                 *value = Value::String(text);
             }
         }
-    }
-}
-
-impl From<AuditEntry> for AuditRecord {
-    fn from(AuditEntry { n, at_ms, who, what, on, outcome, hash }: AuditEntry) -> Self {
-        Self { n, at_ms, who, what, on, outcome, hash, ..Self::default() }
     }
 }
 

@@ -42,12 +42,12 @@ pub(crate) struct MergedAuditPage {
     pub(crate) warnings: Vec<String>,
 }
 
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-pub(crate) struct ListedAuditEntry {
-    pub(crate) broker: u64,
+#[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
+pub struct ListedAuditEntry {
+    pub broker: u64,
     #[serde(flatten)]
-    pub(crate) record: AuditRecord,
-    failed: bool,
+    pub record: AuditRecord,
+    pub failed: bool,
 }
 
 impl AuditSearch {

@@ -2,7 +2,7 @@
 
 use super::chain::{AuditAnchor, AuditHead, ChainVerifier, TRIM, trimmed_to};
 use super::file::AuditFile;
-use super::record::{AuditEntry, AuditRecord};
+use super::record::AuditRecord;
 use super::search::{AuditPage, AuditSearch, PAGE_BYTES_MAX};
 use std::io;
 use std::path::Path;
@@ -10,7 +10,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The audit log of one broker.
 #[derive(Debug)]
-pub struct AuditLog {
+pub(crate) struct AuditLog {
     file: Mutex<AuditFile>,
 }
 
@@ -19,27 +19,18 @@ impl AuditLog {
     ///
     /// # Errors
     /// It cannot be made, read or repaired.
-    pub fn open(dir: &Path) -> io::Result<Self> {
+    pub(crate) fn open(dir: &Path) -> io::Result<Self> {
         Ok(Self { file: Mutex::new(AuditFile::open(dir)?) })
     }
 
-    /// Appends an entry, filling in its number and hash. It is on disk when this returns.
-    ///
-    /// # Errors
-    /// The entry was not written, and its request should not be answered.
-    pub fn append(&self, entry: AuditEntry) -> io::Result<AuditHead> {
-        self.append_record(entry.into())
-    }
-
-    pub(crate) fn append_record(&self, record: AuditRecord) -> io::Result<AuditHead> {
+    pub(crate) fn append(&self, record: AuditRecord) -> io::Result<AuditHead> {
         let mut file = self.lock();
         file.append(record)?;
         Ok(file.index.end.head)
     }
 
     /// Returns the current end of the chain.
-    #[must_use]
-    pub fn end(&self) -> AuditHead {
+    pub(crate) fn end(&self) -> AuditHead {
         self.lock().index.end.head
     }
 
@@ -47,7 +38,7 @@ impl AuditLog {
     ///
     /// # Errors
     /// It cannot be read.
-    pub fn last(&self, count: usize) -> io::Result<String> {
+    pub(crate) fn last(&self, count: usize) -> io::Result<String> {
         let page = self.search(&AuditSearch { limit: count, ..AuditSearch::default() })?;
         let lines = page.records.iter().rev().map(serde_json::to_string);
         Ok(lines.collect::<Result<Vec<_>, _>>()?.join("\n"))
@@ -109,7 +100,7 @@ impl AuditLog {
     ///
     /// # Errors
     /// It cannot be read.
-    pub fn check(&self, agreed: Option<AuditAnchor<'_>>) -> io::Result<Vec<String>> {
+    pub(crate) fn check(&self, agreed: Option<AuditAnchor<'_>>) -> io::Result<Vec<String>> {
         // The end is taken first, so that an entry written during the scan does not count as missing.
         let written = self.end();
         let mut lines = self.lock().read_from(0)?;

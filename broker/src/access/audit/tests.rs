@@ -12,10 +12,10 @@ use std::fs::OpenOptions;
 use std::io::Write;
 use strobe_test_support::TestDir;
 
-fn entry(what: &str) -> AuditEntry {
+fn entry(what: &str) -> AuditRecord {
     let (who, what) = ("ann".to_owned(), what.to_owned());
     let (on, outcome) = ("web-1".to_owned(), "answered".to_owned());
-    AuditEntry { n: 0, at_ms: 5, who, what, on, outcome, hash: String::new() }
+    AuditRecord { at_ms: 5, who, what, on, outcome, ..AuditRecord::default() }
 }
 
 fn log(name: &str, entries: usize) -> (TestDir, AuditLog) {
@@ -79,14 +79,14 @@ fn whatever_is_changed_is_found() {
 /// About 4 kB, so that a few of them make several chunks.
 fn large_record(at_ms: i64) -> AuditRecord {
     let after = Some(json!({ "text": "x".repeat(4000), "share": 0.1 + 0.2 }));
-    AuditRecord { at_ms, after, ..entry("rules/save").into() }
+    AuditRecord { at_ms, after, ..entry("rules/save") }
 }
 
 #[test]
 fn a_full_log_loses_its_oldest_entries_and_says_so() {
     let (dir, audit) = log("full", 0);
     for at_ms in 0..100 {
-        audit.append_record(large_record(at_ms)).unwrap();
+        audit.append(large_record(at_ms)).unwrap();
         audit.trim(200_000, at_ms).unwrap();
         assert!(std::fs::metadata(dir.join(FILE)).unwrap().len() < 200_000);
     }
@@ -116,8 +116,8 @@ fn a_full_log_loses_its_oldest_entries_and_says_so() {
 fn pages_hold_every_entry_once_whatever_the_clocks_did() {
     let logs = [log("pages-0", 0), log("pages-1", 0)];
     for step in 0..30 {
-        logs[0].1.append_record(large_record(step / 3)).unwrap();
-        logs[1].1.append_record(large_record(step * 7 % 11)).unwrap();
+        logs[0].1.append(large_record(step / 3)).unwrap();
+        logs[1].1.append(large_record(step * 7 % 11)).unwrap();
     }
 
     for limit in [1, 7, 30, 60, 61] {
@@ -147,7 +147,7 @@ fn the_longest_entry_can_be_read_back() {
     for letter in ["\u{1}", "\"", "𝄞"] {
         let text = letter.repeat(300_000);
         let (before, after) = (Some(json!([text])), Some(json!(text)));
-        audit.append_record(AuditRecord { before, after, ..entry(&text).into() }).unwrap();
+        audit.append(AuditRecord { before, after, ..entry(&text) }).unwrap();
     }
     assert_eq!(audit.check(None).unwrap(), Vec::<String>::new());
     assert_eq!(audit.last(3).unwrap().matches('…').count(), 9);
@@ -160,7 +160,7 @@ fn a_day_of_flooding_is_counted_whole_in_few_entries() {
         let (mut tally, mut written) = (RepeatTally::default(), Vec::new());
         for call in 0..1440 * 50 {
             let from = Some((call % addresses).to_string());
-            written.extend(tally.admit("", AuditRecord { from, ..entry("sign-in").into() }));
+            written.extend(tally.admit("", AuditRecord { from, ..entry("sign-in") }));
             if call % 50 == 49 {
                 written.extend(tally.end_minute());
             }
@@ -169,7 +169,7 @@ fn a_day_of_flooding_is_counted_whole_in_few_entries() {
         assert!(written.len() <= 600 + 1440 * 5, "{}", written.len());
 
         // Strangers have not used up anybody else's allowance.
-        assert!((0..10).all(|_| tally.admit("viewer", entry("sign-in").into()).is_some()));
+        assert!((0..10).all(|_| tally.admit("viewer", entry("sign-in")).is_some()));
     }
 }
 
@@ -193,7 +193,7 @@ fn a_log_in_the_released_form_goes_on() {
     std::fs::write(dir.join(FILE), format!("{header}\n{fields},\"hash\":\"{hash}\"}}\n")).unwrap();
 
     let audit = AuditLog::open(&dir).unwrap();
-    assert_eq!(audit.append_record(large_record(6)).unwrap().entries, 2);
+    assert_eq!(audit.append(large_record(6)).unwrap().entries, 2);
     assert_eq!(audit.check(None).unwrap(), Vec::<String>::new());
     assert!(audit.last(2).unwrap().contains("redis://***@h"));
     std::fs::remove_dir_all(dir).unwrap();

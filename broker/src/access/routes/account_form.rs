@@ -19,38 +19,38 @@ pub(crate) struct AccountName {
 }
 
 /// What users and keys have in common. It never includes a hash or a stamp.
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct AccountSummary {
-    name: String,
-    role: AccountRole,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct AccountSummary {
+    pub name: String,
+    pub role: AccountRole,
     /// The label matchers to which the rights are limited.
-    only: Option<String>,
-    created_ms: i64,
-    created_by: String,
+    pub only: Option<String>,
+    pub created_ms: i64,
+    pub created_by: String,
 }
 
 /// The stored properties of a user.
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct UserProperties {
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct UserProperties {
     #[serde(flatten)]
-    account: AccountSummary,
-    source: UserSource,
-    has_password: bool,
-    disabled: bool,
+    pub account: AccountSummary,
+    pub source: UserSource,
+    pub has_password: bool,
+    pub disabled: bool,
 }
 
 /// The stored properties of a key.
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct KeyProperties {
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct KeyProperties {
     #[serde(flatten)]
-    account: AccountSummary,
-    expires_ms: Option<i64>,
+    pub account: AccountSummary,
+    pub expires_ms: Option<i64>,
 }
 
 /// Whether a user was added here or by single sign-on.
-#[derive(Serialize, JsonSchema)]
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-enum UserSource {
+pub enum UserSource {
     Local,
     Sso,
 }

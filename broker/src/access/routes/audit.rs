@@ -37,12 +37,12 @@ pub(crate) struct AuditQuery {
     format: Option<String>,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(super) struct AuditListing {
-    entries: Vec<ListedAuditEntry>,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct AuditListing {
+    pub entries: Vec<ListedAuditEntry>,
     /// The cursor of the next page.
-    next: Option<String>,
-    warnings: Vec<String>,
+    pub next: Option<String>,
+    pub warnings: Vec<String>,
 }
 
 pub(crate) const PARAMS: &[RouteParam] = &[

@@ -25,11 +25,11 @@ pub(crate) struct UserCertificateOrder {
     lifetime: Option<String>,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct UserCertificate {
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct UserCertificate {
     /// In PEM.
-    certificate: String,
-    expires_ms: u64,
+    pub certificate: String,
+    pub expires_ms: u64,
 }
 
 pub(crate) fn sign(

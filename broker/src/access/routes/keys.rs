@@ -27,25 +27,25 @@ pub(crate) struct NewKey {
     lifetime: Option<String>,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct KeyList {
-    keys: Vec<ListedKey>,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct KeyList {
+    pub keys: Vec<ListedKey>,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct CreatedKey {
-    key: Option<ListedKey>,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct CreatedKey {
+    pub key: Option<ListedKey>,
     /// It is shown only this once.
-    secret: String,
+    pub secret: String,
 }
 
-#[derive(Serialize, JsonSchema)]
-struct ListedKey {
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ListedKey {
     #[serde(flatten)]
-    properties: KeyProperties,
-    is_expired: bool,
+    pub properties: KeyProperties,
+    pub is_expired: bool,
     /// When this broker last saw the key.
-    used_ms: Option<i64>,
+    pub used_ms: Option<i64>,
 }
 
 pub(crate) fn list(call: &ServiceCall<'_, AccessServices>) -> Result<Json<KeyList>, ServiceError> {

@@ -10,12 +10,12 @@ use crate::system::threads::lock;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct LocalLink {
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct LocalLink {
     /// What follows the dashboard's URL in the link.
-    path: String,
+    pub path: String,
     /// The URL of the dashboard in the broker's process, if there is one.
-    dashboard: Option<String>,
+    pub dashboard: Option<String>,
 }
 
 #[derive(Deserialize, JsonSchema)]

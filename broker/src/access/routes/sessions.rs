@@ -31,22 +31,22 @@ pub(crate) struct SessionsToEnd {
     user: Option<String>,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct SessionList {
-    sessions: Vec<ListedSession>,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct SessionList {
+    pub sessions: Vec<ListedSession>,
 }
 
-#[derive(Serialize, JsonSchema)]
-struct ListedSession {
-    id: String,
-    user: String,
-    started_ms: i64,
-    seen_ms: i64,
-    expires_ms: i64,
-    address: String,
-    user_agent: String,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ListedSession {
+    pub id: String,
+    pub user: String,
+    pub started_ms: i64,
+    pub seen_ms: i64,
+    pub expires_ms: i64,
+    pub address: String,
+    pub user_agent: String,
     /// Whether the request was made with this session.
-    is_current: bool,
+    pub is_current: bool,
 }
 
 pub(crate) fn list(

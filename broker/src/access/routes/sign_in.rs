@@ -46,9 +46,9 @@ pub(crate) struct SignedInUser {
     only: Option<String>,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct SetupToken {
-    token: String,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct SetupToken {
+    pub token: String,
 }
 
 pub(crate) fn with_password(

@@ -38,24 +38,24 @@ pub(crate) struct UserEdit {
     disabled: Option<String>,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct UserList {
-    users: Vec<ListedUser>,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct UserList {
+    pub users: Vec<ListedUser>,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct ChangedUser {
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ChangedUser {
     /// Missing after a removal.
     #[serde(skip_serializing_if = "Option::is_none")]
-    user: Option<ListedUser>,
+    pub user: Option<ListedUser>,
 }
 
-#[derive(Serialize, JsonSchema)]
-struct ListedUser {
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ListedUser {
     #[serde(flatten)]
-    properties: UserProperties,
+    pub properties: UserProperties,
     /// The number of active sessions.
-    sessions: usize,
+    pub sessions: usize,
 }
 
 pub(crate) fn list(call: &ServiceCall<'_, AccessServices>) -> Result<Json<UserList>, ServiceError> {

@@ -25,20 +25,20 @@ pub(crate) struct NewAck {
     remind: Option<String>,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct AckCount {
-    acknowledged: usize,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct AckCount {
+    pub acknowledged: usize,
     /// Present if the change is in force, but a restart would lose it.
     #[serde(skip_serializing_if = "Option::is_none")]
-    warning: Option<String>,
+    pub warning: Option<String>,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct UnackCount {
-    unacknowledged: usize,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct UnackCount {
+    pub unacknowledged: usize,
     /// Present if the change is in force, but a restart would lose it.
     #[serde(skip_serializing_if = "Option::is_none")]
-    warning: Option<String>,
+    pub warning: Option<String>,
 }
 
 pub(crate) fn add(

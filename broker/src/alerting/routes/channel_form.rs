@@ -37,11 +37,11 @@ pub(crate) struct NewChannel {
     replace: bool,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct SavedChannel {
-    name: String,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct SavedChannel {
+    pub name: String,
     /// What may not be meant, such as an unknown host in the filter.
-    warnings: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -60,10 +60,10 @@ struct ChannelDescription {
     filter: Vec<String>,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct ExportedChannels {
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ExportedChannels {
     /// An alertmanager.yml. It has secrets only for the operator's socket.
-    yaml: String,
+    pub yaml: String,
 }
 
 /// A channel's entries under `receivers` and `routes`.

@@ -8,6 +8,7 @@ use crate::http::error::ServiceError;
 use crate::system::clock::wall_ms;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
 use std::sync::Mutex;
 use strobe_rules::channels::ChannelSet;
 use strobe_rules::dispatch::DeliveryEntry;
@@ -28,76 +29,76 @@ pub(crate) struct ChannelName {
     channel: String,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct ChannelList {
-    has_routing: bool,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ChannelList {
+    pub has_routing: bool,
     /// Present while sending is off, as after a restore.
     #[serde(skip_serializing_if = "Option::is_none")]
-    why_not_sending: Option<&'static str>,
+    pub why_not_sending: Option<Cow<'static, str>>,
     /// How many alerts fire that the filter of no added channel accepts. It is 0 if an alertmanager.yml has channels.
-    unrouted_alerts: usize,
-    can_change: bool,
+    pub unrouted_alerts: usize,
+    pub can_change: bool,
     /// Always true: channels can be added beside an alertmanager.yml.
-    is_editable: bool,
-    channels: Vec<ListedChannel>,
+    pub is_editable: bool,
+    pub channels: Vec<ListedChannel>,
 }
 
-#[derive(Serialize, JsonSchema)]
-struct ListedChannel {
-    id: String,
-    receiver: String,
-    kind: String,
-    index: usize,
-    destination: String,
-    fallback: Option<String>,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ListedChannel {
+    pub id: String,
+    pub receiver: String,
+    pub kind: String,
+    pub index: usize,
+    pub destination: String,
+    pub fallback: Option<String>,
     /// Whether it came by `channels/add`, and can be removed.
-    is_added: bool,
+    pub is_added: bool,
     /// The matchers of such a channel.
-    filter: Vec<String>,
-    queued: usize,
-    is_failing: bool,
-    last: Option<ListedDelivery>,
+    pub filter: Vec<String>,
+    pub queued: usize,
+    pub is_failing: bool,
+    pub last: Option<ListedDelivery>,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct DeliveryLog {
-    total: usize,
-    entries: Vec<ListedDelivery>,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct DeliveryLog {
+    pub total: usize,
+    pub entries: Vec<ListedDelivery>,
 }
 
 /// One attempt to send a notification.
-#[derive(Serialize, JsonSchema)]
-struct ListedDelivery {
-    at_ms: i64,
-    channel: String,
-    id: String,
-    group_labels: LabelSet,
-    firing: usize,
-    resolved: usize,
-    attempt: u32,
-    status: DeliveryStatus,
-    answer: String,
-    may_be_repeat: bool,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ListedDelivery {
+    pub at_ms: i64,
+    pub channel: String,
+    pub id: String,
+    pub group_labels: LabelSet,
+    pub firing: usize,
+    pub resolved: usize,
+    pub attempt: u32,
+    pub status: DeliveryStatus,
+    pub answer: String,
+    pub may_be_repeat: bool,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct ChannelTestResult {
-    answer: String,
-    status: DeliveryStatus,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ChannelTestResult {
+    pub answer: String,
+    pub status: DeliveryStatus,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct OnCallList {
-    rotas: Vec<ListedRota>,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct OnCallList {
+    pub rotas: Vec<ListedRota>,
 }
 
-#[derive(Serialize, JsonSchema)]
-struct ListedRota {
-    name: String,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ListedRota {
+    pub name: String,
     /// Who is on call now.
-    receiver: String,
-    until_ms: Option<i64>,
-    next: Option<String>,
+    pub receiver: String,
+    pub until_ms: Option<i64>,
+    pub next: Option<String>,
 }
 
 pub(crate) fn list(
@@ -140,7 +141,7 @@ pub(crate) fn list(
         Json(ChannelList {
             unrouted_alerts,
             has_routing: config.has_routes(),
-            why_not_sending: documents.why_not_sending(),
+            why_not_sending: documents.why_not_sending().map(Cow::from),
             can_change,
             is_editable: true,
             channels,

@@ -7,38 +7,39 @@ use crate::http::call::ServiceCall;
 use crate::http::error::{ServiceError, bad_value};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use strobe_rules::default_rules::{RuleAdjustment, RuleGuide, SAFEGUARDS, default_rule_names};
 use strobe_rules::yaml::suggestion;
 
-#[derive(Serialize, JsonSchema)]
-pub(super) struct DefaultRuleList {
-    can_change: bool,
-    rules: Vec<ListedDefaultRule>,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct DefaultRuleList {
+    pub can_change: bool,
+    pub rules: Vec<ListedDefaultRule>,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(super) struct ListedDefaultRule {
-    name: &'static str,
-    meaning: String,
-    severity: &'static str,
-    is_enabled: bool,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ListedDefaultRule {
+    pub name: Cow<'static, str>,
+    pub meaning: String,
+    pub severity: Cow<'static, str>,
+    pub is_enabled: bool,
     /// Whether the broker's settings turn it off.
-    is_locked: bool,
-    except_hosts: BTreeSet<String>,
+    pub is_locked: bool,
+    pub except_hosts: BTreeSet<String>,
     /// The hosts that may be down without an alert. Only `HostLost` has any.
-    not_always_on: BTreeSet<String>,
-    threshold: Option<ListedThreshold>,
+    pub not_always_on: BTreeSet<String>,
+    pub threshold: Option<ListedThreshold>,
 }
 
-#[derive(Serialize, JsonSchema)]
-struct ListedThreshold {
-    label: &'static str,
-    unit: &'static str,
-    value: f64,
-    default: f64,
-    min: f64,
-    max: f64,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ListedThreshold {
+    pub label: Cow<'static, str>,
+    pub unit: Cow<'static, str>,
+    pub value: f64,
+    pub default: f64,
+    pub min: f64,
+    pub max: f64,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -84,7 +85,7 @@ pub(super) fn adjust(
 
 impl DefaultRuleChange {
     fn check(&self, rule: &ListedDefaultRule) -> Result<(), ServiceError> {
-        let name = rule.name;
+        let name = &*rule.name;
         if rule.is_locked && self.is_enabled == Some(true) {
             return Err(ServiceError::refused(format!(
                 "{name} is turned off by broker.alerts.disabled_rules or default_rules; change it there"
@@ -164,16 +165,16 @@ fn describe(guide: &'static RuleGuide, documents: &AlertDocuments) -> ListedDefa
     let adjustment = adjustments.0.get(&guide.name).cloned().unwrap_or_default();
     let value = adjustments.threshold(guide);
     ListedDefaultRule {
-        name: &guide.name,
+        name: Cow::from(&guide.name),
         meaning: guide.meaning(value),
-        severity: &guide.severity,
+        severity: Cow::from(&guide.severity),
         is_enabled: !is_locked && !adjustment.is_disabled,
         is_locked,
         not_always_on: adjustment.not_always_on().clone(),
         except_hosts: adjustment.except_hosts,
         threshold: guide.threshold.as_ref().zip(value).map(|(threshold, value)| ListedThreshold {
-            label: &threshold.label,
-            unit: &threshold.unit,
+            label: Cow::from(&threshold.label),
+            unit: Cow::from(&threshold.unit),
             value,
             default: threshold.default,
             min: threshold.min,

@@ -25,29 +25,29 @@ pub(crate) struct AlertHistoryQuery {
     page: PageParams,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct AlertHistory {
-    total: usize,
-    entries: Vec<AlertHistoryEntry>,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct AlertHistory {
+    pub total: usize,
+    pub entries: Vec<AlertHistoryEntry>,
 }
 
 /// One period in which an alert fired.
-#[derive(Serialize, JsonSchema)]
-struct AlertHistoryEntry {
-    fingerprint: String,
-    name: String,
-    severity: String,
-    host: String,
-    labels: LabelSet,
-    summary: String,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct AlertHistoryEntry {
+    pub fingerprint: String,
+    pub name: String,
+    pub severity: String,
+    pub host: String,
+    pub labels: LabelSet,
+    pub summary: String,
     #[serde(skip_serializing_if = "Option::is_none")]
-    value: Option<String>,
-    starts_ms: i64,
+    pub value: Option<String>,
+    pub starts_ms: i64,
     /// `null` while the alert fires.
-    ends_ms: Option<i64>,
-    rule_id: Option<String>,
-    chart_expression: Option<String>,
-    acknowledged_by: Option<String>,
+    pub ends_ms: Option<i64>,
+    pub rule_id: Option<String>,
+    pub chart_expression: Option<String>,
+    pub acknowledged_by: Option<String>,
 }
 
 /// One time that an alert has fired, whether or not it has ended.

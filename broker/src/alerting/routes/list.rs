@@ -35,28 +35,28 @@ pub(crate) struct AlertListQuery {
 }
 
 /// A page of groups of firing alerts, worst first.
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct AlertPage {
-    now_ms: i64,
-    total: usize,
-    counts: AttentionCounts,
-    groups_total: usize,
-    has_routing: bool,
-    can_change: bool,
-    warnings: Vec<String>,
-    groups: Vec<AlertPageGroup>,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct AlertPage {
+    pub now_ms: i64,
+    pub total: usize,
+    pub counts: AttentionCounts,
+    pub groups_total: usize,
+    pub has_routing: bool,
+    pub can_change: bool,
+    pub warnings: Vec<String>,
+    pub groups: Vec<AlertPageGroup>,
 }
 
-#[derive(Serialize, JsonSchema)]
-struct AlertPageGroup {
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct AlertPageGroup {
     /// The value of the label that the alerts are grouped by.
-    key: String,
+    pub key: String,
     /// That of the worst alert.
-    severity: String,
-    starts_ms: i64,
-    total: usize,
-    counts: AttentionCounts,
-    alerts: Vec<FiringAlert>,
+    pub severity: String,
+    pub starts_ms: i64,
+    pub total: usize,
+    pub counts: AttentionCounts,
+    pub alerts: Vec<FiringAlert>,
 }
 
 /// Counts of the firing alerts, without heartbeats.

@@ -10,47 +10,47 @@ use strobe_rules::dispatch::{AlertAck, AlertView};
 use strobe_rules::labels::{ALERT_NAME, LabelSet};
 
 /// A firing alert.
-#[derive(Serialize, JsonSchema)]
-pub(super) struct FiringAlert {
+#[derive(Debug, Serialize, serde::Deserialize, JsonSchema)]
+pub struct FiringAlert {
     /// Its id. As a number it would lose digits in JavaScript.
-    fingerprint: String,
-    name: String,
-    severity: String,
+    pub fingerprint: String,
+    pub name: String,
+    pub severity: String,
     /// The machine that it is about; empty if there is none.
-    host: String,
-    labels: LabelSet,
-    annotations: LabelSet,
-    starts_ms: i64,
-    state: AttentionState,
+    pub host: String,
+    pub labels: LabelSet,
+    pub annotations: LabelSet,
+    pub starts_ms: i64,
+    pub state: AttentionState,
     /// Why its rule cannot tell whether it still applies.
-    unknown_reason: Option<String>,
+    pub unknown_reason: Option<String>,
     /// The ids of silences.
-    silenced_by: Vec<String>,
+    pub silenced_by: Vec<String>,
     /// The fingerprints of alerts.
-    inhibited_by: Vec<String>,
+    pub inhibited_by: Vec<String>,
     /// The names of time intervals.
-    muted_by: Vec<String>,
+    pub muted_by: Vec<String>,
     /// Whether a recurring silence mutes it, or time intervals mute all its routes. Its state is then `silenced`.
-    is_muted: bool,
+    pub is_muted: bool,
     /// When that state ends, if that is known.
-    muted_until_ms: Option<i64>,
-    receivers: Vec<String>,
-    ack: Option<AlertAck>,
-    generator_url: String,
+    pub muted_until_ms: Option<i64>,
+    pub receivers: Vec<String>,
+    pub ack: Option<AlertAck>,
+    pub generator_url: String,
     /// `null` for an alert that another program has posted.
-    rule: Option<FiringRule>,
+    pub rule: Option<FiringRule>,
 }
 
 /// The rule that has raised an alert.
-#[derive(Serialize, JsonSchema)]
-struct FiringRule {
-    id: String,
-    value: String,
-    series: LabelSet,
-    chart_expression: String,
-    threshold: Option<f64>,
+#[derive(Debug, Serialize, serde::Deserialize, JsonSchema)]
+pub struct FiringRule {
+    pub id: String,
+    pub value: String,
+    pub series: LabelSet,
+    pub chart_expression: String,
+    pub threshold: Option<f64>,
     #[serde(flatten)]
-    explanation: RuleExplanation,
+    pub explanation: RuleExplanation,
 }
 
 /// A firing alert, with what it is sorted by.
@@ -63,9 +63,20 @@ pub(super) struct ListedAlert<'a> {
 }
 
 /// Whether an alert still needs somebody; the most urgent comes first.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, schemars::JsonSchema)]
+#[derive(
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Debug,
+    Serialize,
+    serde::Deserialize,
+    schemars::JsonSchema,
+)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum AttentionState {
+pub enum AttentionState {
     Firing,
     Acknowledged,
     Silenced,
@@ -73,14 +84,14 @@ pub(super) enum AttentionState {
 }
 
 /// How many alerts are in each state.
-#[derive(Default, Serialize, schemars::JsonSchema)]
-pub(super) struct AttentionCounts {
-    firing: usize,
-    acknowledged: usize,
-    silenced: usize,
-    inhibited: usize,
+#[derive(Debug, Default, Serialize, serde::Deserialize, schemars::JsonSchema)]
+pub struct AttentionCounts {
+    pub firing: usize,
+    pub acknowledged: usize,
+    pub silenced: usize,
+    pub inhibited: usize,
     /// Those whose rule lacks data. Each is also counted in one of the states.
-    unknown: usize,
+    pub unknown: usize,
 }
 
 impl<'a> ListedAlert<'a> {

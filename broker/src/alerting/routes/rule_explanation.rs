@@ -5,22 +5,22 @@ use serde::Serialize;
 use strobe_rules::default_rules::{RuleAdjustments, RuleGuide};
 use strobe_rules::labels::LabelSet;
 
-#[derive(Default, Serialize, JsonSchema)]
-pub(super) struct RuleExplanation {
+#[derive(Debug, Default, Serialize, serde::Deserialize, JsonSchema)]
+pub struct RuleExplanation {
     /// When a default rule fires, in a sentence.
-    meaning: Option<String>,
-    chart: Option<RuleChart>,
+    pub meaning: Option<String>,
+    pub chart: Option<RuleChart>,
 }
 
 /// The quantity that explains the alerts of a default rule.
-#[derive(Serialize, JsonSchema)]
-struct RuleChart {
-    title: &'static str,
+#[derive(Debug, Serialize, serde::Deserialize, JsonSchema)]
+pub struct RuleChart {
+    title: String,
     expression: String,
     #[schemars(extend("enum" = ["percent", "bytes", "bytes/s", "seconds", "days", "celsius", "per-second", "count", "state"]))]
-    unit: &'static str,
+    unit: String,
     /// The part of a host that it is about, such as `cpu` or `filesystem`.
-    topic: &'static str,
+    topic: String,
     threshold: Option<f64>,
 }
 
@@ -32,10 +32,10 @@ impl RuleExplanation {
         };
         let threshold = adjustments.threshold(guide);
         let chart = guide.chart.as_ref().map(|chart| RuleChart {
-            title: &chart.title,
+            title: chart.title.clone(),
             expression: chart.expression(labels),
-            unit: &chart.unit,
-            topic: &chart.topic,
+            unit: chart.unit.clone(),
+            topic: chart.topic.clone(),
             threshold: threshold.filter(|_| chart.has_threshold),
         });
         Self { meaning: Some(guide.meaning(threshold)), chart }

@@ -20,31 +20,31 @@ pub(crate) struct RuleFileName {
     name: String,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct CompiledRule {
-    yaml: String,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct CompiledRule {
+    pub yaml: String,
     /// A suggestion for the file's name.
-    file: String,
-    expression: String,
-    chart_expression: String,
-    threshold: Option<f64>,
-    warnings: Vec<String>,
+    pub file: String,
+    pub expression: String,
+    pub chart_expression: String,
+    pub threshold: Option<f64>,
+    pub warnings: Vec<String>,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct RuleFileText {
-    name: String,
-    yaml: String,
-    editable: bool,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct RuleFileText {
+    pub name: String,
+    pub yaml: String,
+    pub editable: bool,
 }
 
 /// How many groups and rules a saved file has.
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct SavedRuleFile {
-    name: String,
-    groups: usize,
-    rules: usize,
-    warnings: Vec<String>,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct SavedRuleFile {
+    pub name: String,
+    pub groups: usize,
+    pub rules: usize,
+    pub warnings: Vec<String>,
 }
 
 /// One rule with the keys that it has in a file, or the text of a whole file.

@@ -11,6 +11,7 @@ use crate::http::call::ServiceCall;
 use crate::http::error::{ServiceError, bad_value};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
 use strobe_rules::dispatch::{AlertDispatcher, AlertSilence, SilenceSchedule, SilenceState};
 use strobe_rules::matcher::{MatchOperator, MatcherSet};
 
@@ -58,41 +59,41 @@ pub(crate) struct SilenceId {
     id: String,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct SilenceList {
-    total: usize,
-    silences: Vec<ListedSilence>,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct SilenceList {
+    pub total: usize,
+    pub silences: Vec<ListedSilence>,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct ListedSilence {
-    id: String,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ListedSilence {
+    pub id: String,
     #[schemars(extend("enum" = ["active", "pending", "expired"]))]
-    state: &'static str,
-    matchers: Vec<String>,
-    by: String,
-    comment: String,
-    starts_ms: i64,
-    ends_ms: i64,
+    pub state: Cow<'static, str>,
+    pub matchers: Vec<String>,
+    pub by: String,
+    pub comment: String,
+    pub starts_ms: i64,
+    pub ends_ms: i64,
     /// Its days and times, if it recurs. Start and end are then those of its current or next window.
-    repeat: Option<String>,
-    zone: Option<String>,
+    pub repeat: Option<String>,
+    pub zone: Option<String>,
     /// How many alerts it mutes.
-    alerts: usize,
+    pub alerts: usize,
     /// Whether it also mutes the local exporters of its hosts.
-    covers_exporters: bool,
+    pub covers_exporters: bool,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct SavedSilence {
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct SavedSilence {
     #[serde(flatten)]
-    silence: ListedSilence,
+    pub silence: ListedSilence,
     /// If it selects hosts but not their local exporters: the matchers of a second silence, which would.
     #[serde(skip_serializing_if = "Option::is_none")]
-    exporter_matchers: Option<Vec<String>>,
+    pub exporter_matchers: Option<Vec<String>>,
     /// Present if a word names nothing that is known, or if a restart would lose the change.
     #[serde(skip_serializing_if = "Option::is_none")]
-    warning: Option<String>,
+    pub warning: Option<String>,
 }
 
 /// What decides whether a silence gets a twin for local exporters.
@@ -170,12 +171,10 @@ pub(crate) fn save(
     let duration_ms = parse_duration_ms("duration", draft.duration.as_deref())?;
     let zone = draft.zone.as_deref().unwrap_or("UTC");
     let schedule = draft.repeat.map(|text| SilenceSchedule::parse(&text, zone)).transpose()?;
-    if schedule.is_some() {
-        if duration_ms.or(draft.starts_ms).or(draft.ends_ms).is_some() {
-            return Err(ServiceError::invalid(
-                "`repeat` takes the place of `duration`, `starts_ms` and `ends_ms`",
-            ));
-        }
+    if schedule.is_some() && duration_ms.or(draft.starts_ms).or(draft.ends_ms).is_some() {
+        return Err(ServiceError::invalid(
+            "`repeat` takes the place of `duration`, `starts_ms` and `ends_ms`",
+        ));
     }
 
     let is_any_missed = misses_exporters(call, &silence.matchers);
@@ -306,7 +305,7 @@ fn describe(dispatcher: &AlertDispatcher, silence: &AlertSilence, now_ms: i64) -
         repeat: schedule.map(ToString::to_string),
         zone: schedule.map(|schedule| schedule.zone.clone()),
         id: silence.id.clone(),
-        state: silence.state(now_ms).as_str(),
+        state: silence.state(now_ms).as_str().into(),
         matchers: matcher_texts(&silence.matchers),
         by: silence.by.clone(),
         comment: silence.comment.clone(),

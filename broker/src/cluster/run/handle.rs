@@ -7,11 +7,10 @@ use super::join::{JoinedCluster, request_to_join};
 use super::queues::{PlaneSenders, PlaneThread, stop_thread};
 use super::raft_thread::{self, open_database, open_store};
 use super::single_node;
-use crate::cluster::host_record;
 use crate::cluster::released_join::marked_disk_id;
 use crate::cluster::{
     ClusterReport, ConfigVersions, PlaneCommand, PlaneRequest, PlaneResponse, StateVisitor,
-    load_alone,
+    host_record, load_alone,
 };
 use crate::http::error::ServiceError;
 use crate::settings::config::BrokerConfig;

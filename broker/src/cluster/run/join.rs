@@ -5,9 +5,9 @@ use crate::cluster::released_join;
 use crate::system::clock::{monotonic, sleep_until, wall_s};
 use std::net::SocketAddr;
 use std::time::Duration;
-use strobe_wire::link::{CloseReason, LinkError, StreamError};
 use strobe_wire::link::{
-    DialMode, LinkConfig, LinkEvent, LinkSide, LinkSocket, OffloadMode, QuicLink, SocketConfig,
+    CloseReason, DialMode, LinkConfig, LinkError, LinkEvent, LinkSide, LinkSocket, OffloadMode,
+    QuicLink, SocketConfig, StreamError,
 };
 use strobe_wire::lookup::addresses;
 use strobe_wire::message::{ControlMessage, IncomingMessage, MessageReader, encode};

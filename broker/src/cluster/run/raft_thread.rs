@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::time::Duration;
-use strobe_cluster::{AgreedState, NodeConfig, NodeError, NodeIdentity, RaftStore, RaftTiming};
+use strobe_cluster::{NodeConfig, NodeError, NodeIdentity, RaftStore, RaftTiming};
 use strobe_wire::pki::CertificateAuthority;
 
 /// What the thread keeps across restarts of the control plane.
@@ -160,7 +160,6 @@ fn new_plane(store: RaftStore, timing: RaftTiming) -> Result<ControlPlane, NodeE
     let seed = store.identity().disk ^ wall_s();
     ControlPlane::new(store, NodeConfig::paced(seed, timing), monotonic())
 }
-
 
 /// Opens a store that has been in use.
 pub(super) fn open_store(database: Database) -> Result<RaftStore, strobe_cluster::StoreError> {

@@ -25,7 +25,7 @@ use strobe_wire::schema::Labels;
 
 /// Schedules discovery and checks, and turns their results into samples.
 #[derive(Debug)]
-pub struct HostChecks {
+pub(crate) struct HostChecks {
     config: HostChecksConfig,
     schedule: CheckSchedule,
     targets: BTreeMap<String, TargetRecord>,
@@ -53,7 +53,7 @@ enum SeriesSource {
 
 /// Work for the driver of [`HostChecks`].
 #[derive(Clone, PartialEq, Debug)]
-pub enum CheckAction {
+pub(crate) enum CheckAction {
     /// Run discovery. Call [`HostChecks::found`] for each source, then [`HostChecks::found_all`].
     Find,
     /// Propose this machine, found by this source, for the agreed state.
@@ -77,7 +77,7 @@ pub struct CheckJob {
 
 /// The result of one check.
 #[derive(Clone, PartialEq, Debug)]
-pub struct CheckOutcome {
+pub(crate) struct CheckOutcome {
     /// The check that was run.
     pub job: CheckJob,
     /// Wall time, ms, when it ended.
@@ -90,7 +90,7 @@ pub struct CheckOutcome {
 
 /// The counters and gauges of health checks.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-pub struct LookoutCounts {
+pub(crate) struct LookoutCounts {
     /// Checks that were tried.
     pub checked: u64,
     /// Checks that failed.
@@ -109,8 +109,7 @@ pub struct LookoutCounts {
 
 impl HostChecks {
     /// Creates the state machine, with discovery due at once.
-    #[must_use]
-    pub fn new(config: HostChecksConfig, now_ms: u64) -> Self {
+    pub(crate) fn new(config: HostChecksConfig, now_ms: u64) -> Self {
         let every_ms = u64::try_from(config.check_every.as_millis()).unwrap_or(u64::MAX);
         let schedule = CheckSchedule::new(every_ms, config.strikes_max);
         Self {
@@ -130,7 +129,7 @@ impl HostChecks {
     }
 
     /// Sets the machines to check. Pass none while another broker checks them.
-    pub fn set_targets(&mut self, targets: Vec<TargetRecord>, now_ms: u64, wall_ms: i64) {
+    pub(crate) fn set_targets(&mut self, targets: Vec<TargetRecord>, now_ms: u64, wall_ms: i64) {
         self.targets = targets.into_iter().map(|target| (target.name.clone(), target)).collect();
 
         let active = self.targets.values().filter(|target| target.retired_ms == 0);
@@ -177,7 +176,7 @@ impl HostChecks {
     }
 
     /// Handles the machines that one source of discovery has found.
-    pub fn found(&mut self, source: &'static str, found: Vec<FoundMachine>) {
+    pub(crate) fn found(&mut self, source: &'static str, found: Vec<FoundMachine>) {
         for machine in found {
             let known = self.targets.get(&machine.name).filter(|known| !known.is_only_checks());
             let address = machine.address.map(|address| address.to_string()).unwrap_or_default();
@@ -193,14 +192,14 @@ impl HostChecks {
     }
 
     /// Ends a run of discovery, and schedules the next.
-    pub fn found_all(&mut self, now_ms: u64) {
+    pub(crate) fn found_all(&mut self, now_ms: u64) {
         self.is_discovering = false;
         let every_ms = u64::try_from(self.config.find_every.as_millis()).unwrap_or(u64::MAX);
         self.find_at_ms = now_ms.saturating_add(every_ms);
     }
 
     /// Records the result of a check.
-    pub fn checked(&mut self, outcome: &CheckOutcome) {
+    pub(crate) fn checked(&mut self, outcome: &CheckOutcome) {
         let CheckOutcome { job: CheckJob { name, check, .. }, at_ms, seconds, result } = outcome;
         self.counts.checked += 1;
         self.counts.failed += u64::from(result.is_err());
@@ -285,7 +284,7 @@ impl HostChecks {
 
     /// Queues the actions that are due. `now_ms` is monotonic, `wall_ms` dates the samples, and `free` is
     /// the number of checks that may start.
-    pub fn on_timeout(&mut self, now_ms: u64, wall_ms: i64, free: usize) {
+    pub(crate) fn on_timeout(&mut self, now_ms: u64, wall_ms: i64, free: usize) {
         if self.config.finds() && !self.is_discovering && self.find_at_ms <= now_ms {
             self.is_discovering = true;
             self.actions.push_back(CheckAction::Find);
@@ -313,38 +312,35 @@ impl HostChecks {
     }
 
     /// Returns the next action. Drain it after [`Self::on_timeout`].
-    pub fn poll(&mut self) -> Option<CheckAction> {
+    pub(crate) fn poll(&mut self) -> Option<CheckAction> {
         self.actions.pop_front()
     }
 
     /// When [`Self::on_timeout`] wants to be called at the latest, if ever.
-    #[must_use]
-    pub fn timeout_ms(&self) -> Option<u64> {
+    pub(crate) fn timeout_ms(&self) -> Option<u64> {
         let find = Some(self.find_at_ms).filter(|_| self.config.finds() && !self.is_discovering);
         let info = Some(self.info_at_ms).filter(|_| !self.targets.is_empty());
         [find, info, self.schedule.timeout_ms()].into_iter().flatten().min()
     }
 
     /// Makes discovery due at once.
-    pub fn find_now(&mut self) {
+    pub(crate) fn find_now(&mut self) {
         self.find_at_ms = 0;
     }
 
     /// Counts samples that could not be stored.
-    pub fn lost(&mut self, samples: usize) {
+    pub(crate) fn lost(&mut self, samples: usize) {
         let samples = u64::try_from(samples).unwrap_or(u64::MAX);
         self.counts.samples_lost = self.counts.samples_lost.saturating_add(samples);
     }
 
     /// Returns the settings in use.
-    #[must_use]
-    pub fn config(&self) -> &HostChecksConfig {
+    pub(crate) fn config(&self) -> &HostChecksConfig {
         &self.config
     }
 
     /// Returns the counters and gauges for `/metrics`.
-    #[must_use]
-    pub fn counts(&self) -> LookoutCounts {
+    pub(crate) fn counts(&self) -> LookoutCounts {
         let standings = self.schedule.standings();
         let down = standings
             .filter(|(name, check, status)| {
@@ -424,7 +420,7 @@ pub(super) fn labels(metric: &str, more: &[(&str, &str)]) -> Labels {
 /// Prometheus's marker: the series has ended.
 const STALE: u64 = 0x7ff0_0000_0000_0002;
 /// The `job` label of all series that this module writes.
-pub const JOB: &str = "strobe-check";
+pub(crate) const JOB: &str = "strobe-check";
 /// How often `strobe_target_info` is written: well within a query's look-back.
 const INFO_EVERY_MS: u64 = 30_000;
 /// How the reason of a check begins that has succeeded, but proves little.

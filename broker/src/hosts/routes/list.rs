@@ -6,11 +6,10 @@
 //!     └───────────────────────── retired, until its agent sends again ──┘
 //! ```
 
-use crate::hosts::HostServices;
-use crate::hosts::checks as host_checks;
 use crate::hosts::host_service::KnownHost;
 use crate::hosts::machine_service::{CheckStrikes, MachineListing};
 use crate::hosts::version_service::HostConfigStatus;
+use crate::hosts::{HostServices, checks as host_checks};
 use crate::http::body::Json;
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
@@ -18,72 +17,73 @@ use crate::storage::host_events::HostEvent;
 use crate::system::clock::wall_ms;
 use schemars::JsonSchema;
 use serde::Serialize;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use strobe_cluster::kinds::targets::TargetRecord;
 use strobe_promql::LabelScope;
 use strobe_wire::health::HostFreshness;
 
 /// A machine. Which properties it has depends on whether it is known from its agent, as a target, or both.
-#[derive(Default, Serialize, JsonSchema)]
-pub(crate) struct ListedMachine {
+#[derive(Debug, Default, Serialize, serde::Deserialize, JsonSchema)]
+pub struct ListedMachine {
     /// The host id; missing without an agent.
     #[serde(skip_serializing_if = "Option::is_none")]
-    id: Option<String>,
+    pub id: Option<String>,
     /// Empty until an enrolled host has connected.
-    instance: String,
+    pub instance: String,
     #[schemars(extend("enum" = ["known", "enrolled", "fresh", "late", "lost", "retired"]))]
-    state: &'static str,
+    pub state: Cow<'static, str>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    first_seen_ms: Option<i64>,
+    pub first_seen_ms: Option<i64>,
     /// The IP address from which its agent last connected; missing if no running broker has seen it.
     #[serde(skip_serializing_if = "Option::is_none")]
-    remote_address: Option<String>,
+    pub remote_address: Option<String>,
     #[serde(flatten)]
-    agent: Option<AgentDetails>,
+    pub agent: Option<AgentDetails>,
     #[serde(flatten)]
-    target: Option<TargetDetails>,
+    pub target: Option<TargetDetails>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    checks: Option<Vec<CheckStatus>>,
+    pub checks: Option<Vec<CheckStatus>>,
 }
 
 /// What a host's agent has reported.
-#[derive(Serialize, JsonSchema)]
-struct AgentDetails {
-    job: String,
-    version: String,
-    kernel: String,
-    labels: BTreeMap<String, String>,
-    interval_ms: u64,
-    last_seen_ms: i64,
+#[derive(Debug, Serialize, serde::Deserialize, JsonSchema)]
+pub struct AgentDetails {
+    pub job: String,
+    pub version: String,
+    pub kernel: String,
+    pub labels: BTreeMap<String, String>,
+    pub interval_ms: u64,
+    pub last_seen_ms: i64,
     /// `null` if this broker knows of no certificate.
-    certificate_expires_s: Option<u64>,
-    revoked: bool,
-    events: Vec<HostEvent>,
+    pub certificate_expires_s: Option<u64>,
+    pub revoked: bool,
+    pub events: Vec<HostEvent>,
     /// `null` if the host has not connected since the broker started.
-    configuration: Option<HostConfigStatus>,
+    pub configuration: Option<HostConfigStatus>,
 }
 
 /// What an operator or discovery has recorded about a machine.
-#[derive(Serialize, JsonSchema)]
-struct TargetDetails {
-    source: String,
-    address: String,
-    group: String,
-    tags: Vec<String>,
-    note: String,
+#[derive(Debug, Serialize, serde::Deserialize, JsonSchema)]
+pub struct TargetDetails {
+    pub source: String,
+    pub address: String,
+    pub group: String,
+    pub tags: Vec<String>,
+    pub note: String,
     /// An http or https URL, or empty.
-    link: String,
+    pub link: String,
 }
 
-#[derive(Serialize, JsonSchema)]
-struct CheckStatus {
-    check: String,
-    state: CheckState,
+#[derive(Debug, Serialize, serde::Deserialize, JsonSchema)]
+pub struct CheckStatus {
+    pub check: String,
+    pub state: CheckState,
 }
 
-#[derive(Serialize, JsonSchema)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, serde::Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-enum CheckState {
+pub enum CheckState {
     Up,
     Failing,
     Down,
@@ -113,7 +113,7 @@ fn rows(machines: &MachineListing, scope: &LabelScope, now_ms: i64) -> Vec<Liste
         let configuration = machines.configurations.get(at).cloned().flatten();
         rows.push(ListedMachine {
             id: Some(host.id().to_string()),
-            state: host_state(host, target, now_ms),
+            state: host_state(host, target, now_ms).into(),
             first_seen_ms: Some(host.info.first_seen_ms),
             remote_address: machines.addresses.get(&host.id()).map(ToString::to_string),
             agent: Some(agent_details(host, events, configuration)),
@@ -133,7 +133,7 @@ fn rows(machines: &MachineListing, scope: &LabelScope, now_ms: i64) -> Vec<Liste
         targets.into_values().filter(|target| !target.is_removed() && !target.is_only_checks())
     {
         rows.push(ListedMachine {
-            state: if target.retired_ms == 0 { "known" } else { "retired" },
+            state: if target.retired_ms == 0 { "known".into() } else { "retired".into() },
             first_seen_ms: Some(target.first_ms),
             ..target_and_checks(machines, Some(target), &target.name)
         });
@@ -143,7 +143,7 @@ fn rows(machines: &MachineListing, scope: &LabelScope, now_ms: i64) -> Vec<Liste
     for id in machines.enrolled.iter().filter(|_| !scope.is_limited()) {
         rows.push(ListedMachine {
             id: Some(id.to_string()),
-            state: "enrolled",
+            state: "enrolled".into(),
             ..ListedMachine::default()
         });
     }
@@ -213,8 +213,7 @@ fn check_row(check: &CheckStrikes, strikes_max: u32) -> CheckStatus {
 mod tests {
     use super::*;
     use crate::storage::trust::CertificateStanding;
-    use serde_json::Value;
-    use serde_json::json;
+    use serde_json::{Value, json};
     use strobe_wire::ids::HostId;
     use strobe_wire::message::{Hello, HostInfo};
 

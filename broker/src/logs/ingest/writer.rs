@@ -18,7 +18,7 @@ use std::sync::Arc;
 use strobe_formats::log_push::PushedStream;
 use strobe_log_pipeline::deploy::PROCESSED_BATCH_MARK;
 use strobe_log_store::{LogStoreError, LogWriter};
-use strobe_wire::logs::{BATCH_BYTES_MAX, EntryBuffer, LogBatch, LogLabel, LogRun};
+use strobe_wire::logs::{BATCH_BYTES_MAX, EntryBuffer, LogBatch, LogFormatError, LogLabel, LogRun};
 
 /// The only writer of the log store.
 pub(crate) struct LogWriteLoop {
@@ -235,8 +235,8 @@ impl LogWriteLoop {
 
         LogBatch::decode(&self.decompressed).map_err(|why| match why {
             // The agent keeps its lines until this broker has been upgraded.
-            strobe_wire::logs::LogFormatError::Version(_) => LogReply::Retry(why.to_string()),
-            _ => LogReply::Refused(why.to_string()),
+            LogFormatError::Version(_) => LogReply::Retry(why.to_string()),
+            LogFormatError::Malformed => LogReply::Refused(why.to_string()),
         })
     }
 

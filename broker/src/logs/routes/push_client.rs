@@ -6,8 +6,7 @@
 use super::push_rights::violation;
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
-use crate::http::response::no_content;
-use crate::http::response::text_with_status;
+use crate::http::response::{no_content, text_with_status};
 use crate::logs::ingest::counts::LogIngestEvent;
 use crate::logs::{LogPayload, LogReply, LogServices};
 use crate::system::clock::wall_ns;

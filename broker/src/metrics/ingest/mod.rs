@@ -193,14 +193,6 @@ impl Ingest {
         self.count(result)
     }
 
-    /// Opens a frame that has arrived. Whatever stores it takes the result, and does not open it again.
-    ///
-    /// # Errors
-    /// The frame is damaged, and the session must be closed.
-    pub fn open_frame(&mut self, bytes: Bytes) -> Result<SharedFrame, SessionRefusal> {
-        self.count_opened(SharedFrame::open(bytes))
-    }
-
     /// Like [`Self::open_frame`], for a frame that another thread may have opened.
     pub(crate) fn count_opened(
         &mut self,
@@ -227,7 +219,7 @@ impl Ingest {
     ///
     /// # Errors
     /// The session must be closed; the agent keeps the frame.
-    pub fn check_frame(
+    pub(crate) fn check_frame(
         &mut self,
         session: SessionId,
         frame: &OpenedFrame<'_>,
@@ -259,8 +251,7 @@ impl Ingest {
     }
 
     /// Returns the host of an open session, and the boot whose frames it is sending.
-    #[must_use]
-    pub fn sender(&self, session: SessionId) -> Option<HostBoot> {
+    pub(crate) fn sender(&self, session: SessionId) -> Option<HostBoot> {
         self.sessions.get(&session).map(|open| HostBoot { host: open.host, boot: open.boot })
     }
 
@@ -272,8 +263,7 @@ impl Ingest {
     }
 
     /// Like [`Self::through`], but ignores holes before the session's first frame that a spool will fill.
-    #[must_use]
-    pub fn through_of(&self, session: SessionId, host: HostId, boot: BootId) -> u64 {
+    pub(crate) fn through_of(&self, session: SessionId, host: HostId, boot: BootId) -> u64 {
         match self.sessions.get(&session).map(|session| session.origin) {
             Some(FrameOrigin::BesideSpool { first: Some(first) }) => {
                 self.boot(host, boot).map_or(0, |b| b.window.through_from(first))
@@ -286,7 +276,7 @@ impl Ingest {
     ///
     /// In a cluster, other brokers have acknowledged all frames up to `elsewhere` that are not in the spool.
     /// Those are neither counted as missing nor accepted here.
-    pub fn set_spooled(
+    pub(crate) fn set_spooled(
         &mut self,
         session: SessionId,
         spooled: RangeInclusive<u64>,
@@ -311,7 +301,7 @@ impl Ingest {
     ///
     /// # Errors
     /// There is no such session.
-    pub fn replay_begins(
+    pub(crate) fn replay_begins(
         &mut self,
         session: SessionId,
         live: SessionId,
@@ -363,7 +353,7 @@ impl Ingest {
 
     /// Accepts the host's claim that another broker has acknowledged this boot up to `seq`. Those frames
     /// are neither counted as missing nor accepted here. A false claim only harms the host itself.
-    pub fn elsewhere(&mut self, host: HostId, boot: BootId, seq: u64) {
+    pub(crate) fn elsewhere(&mut self, host: HostId, boot: BootId, seq: u64) {
         if let Some(boot) = self.boot_mut(host, boot) {
             boot.window.cover(1, seq.min(u64::MAX - 1));
 

@@ -214,7 +214,7 @@ fn failure_of(error: &PushError) -> ApiResponse {
             413,
             "the request expands to too many series and labels; send smaller batches",
         ),
-        other => refusal(other),
+        PushError::Malformed(_) => refusal(error),
     }
 }
 

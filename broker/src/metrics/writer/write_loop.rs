@@ -174,8 +174,7 @@ impl WriteLoop {
     }
 
     /// Returns whether the writer has been told to stop, and has written everything.
-    #[must_use]
-    pub fn is_done(&self) -> bool {
+    pub(crate) fn is_done(&self) -> bool {
         self.is_stopping && !self.group.has_batches() && self.checkpoints.is_empty()
     }
 

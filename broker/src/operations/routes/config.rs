@@ -96,7 +96,7 @@ pub(crate) fn running(
     // Under `strobe up`, the settings also hold the keys of the agent and the dashboard.
     let keys = settings.names().filter(|key| key.starts_with("broker."));
     let rows = keys.map(|key| RunningSetting {
-        key,
+        key: key.into(),
         value: settings.shown(key),
         from: settings.origin(key),
     });
@@ -192,7 +192,7 @@ fn describe_version(versions: &ConfigVersions, version: &ConfigVersion) -> Liste
         at_ms: version.at_ms,
         author: version.author.clone(),
         reason: version.reason.clone(),
-        stage,
+        stage: stage.into(),
         canary: version.canary.clone(),
         told: version.told.clone(),
         added: count('+'),

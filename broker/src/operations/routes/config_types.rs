@@ -3,6 +3,7 @@
 use crate::hosts::version_service::HostConfigStatus;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
 
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct VersionChoice {
@@ -52,63 +53,63 @@ pub(crate) struct RollbackOptions {
 }
 
 /// A version of the fleet's configuration.
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct ListedVersion {
-    pub(super) number: u64,
-    pub(super) at_ms: i64,
-    pub(super) author: String,
-    pub(super) reason: String,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ListedVersion {
+    pub number: u64,
+    pub at_ms: i64,
+    pub author: String,
+    pub reason: String,
     #[schemars(extend("enum" = ["in force", "replaced", "on trial", "taken back"]))]
-    pub(super) stage: &'static str,
-    pub(super) canary: String,
+    pub stage: Cow<'static, str>,
+    pub canary: String,
     /// What the canary reported.
-    pub(super) told: String,
+    pub told: String,
     /// The numbers of lines that it added and removed.
-    pub(super) added: usize,
-    pub(super) removed: usize,
-    pub(super) diff: String,
+    pub added: usize,
+    pub removed: usize,
+    pub diff: String,
 }
 
 /// Which version each broker and host runs.
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct RolloutStatus {
-    pub(super) in_force: u64,
-    pub(super) trial: Option<PublishedVersion>,
-    pub(super) last: Option<ListedVersion>,
-    pub(super) brokers: Vec<BrokerRollout>,
-    pub(super) hosts: Vec<HostRollout>,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct RolloutStatus {
+    pub in_force: u64,
+    pub trial: Option<PublishedVersion>,
+    pub last: Option<ListedVersion>,
+    pub brokers: Vec<BrokerRollout>,
+    pub hosts: Vec<HostRollout>,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct PublishedVersion {
-    pub(super) number: u64,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct PublishedVersion {
+    pub number: u64,
     /// Where it is being tried first.
-    pub(super) canary: Option<String>,
+    pub canary: Option<String>,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct BrokerRollout {
-    pub(super) id: u64,
-    pub(super) version: u64,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct BrokerRollout {
+    pub id: u64,
+    pub version: u64,
     /// The version that it refused; 0 if none.
-    pub(super) refused: u64,
-    pub(super) why: String,
+    pub refused: u64,
+    pub why: String,
     /// The settings that it has locked.
-    pub(super) locked: String,
+    pub locked: String,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct HostRollout {
-    pub(super) id: String,
-    pub(super) instance: String,
-    pub(super) connected: bool,
-    pub(super) configuration: Option<HostConfigStatus>,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct HostRollout {
+    pub id: String,
+    pub instance: String,
+    pub connected: bool,
+    pub configuration: Option<HostConfigStatus>,
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct RunningSetting {
-    pub(super) key: &'static str,
-    pub(super) value: String,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct RunningSetting {
+    pub key: Cow<'static, str>,
+    pub value: String,
     /// Where the value was set.
-    pub(super) from: String,
+    pub from: String,
 }

@@ -5,7 +5,7 @@ mod audit_subjects;
 pub(crate) mod backup;
 pub(crate) mod cluster;
 pub(crate) mod config;
-mod config_types;
+pub(crate) mod config_types;
 mod copies;
 mod deletions;
 mod expiry;

@@ -17,72 +17,72 @@ use strobe_wire::health::HostFreshness;
 use strobe_wire::shard::Shard;
 
 /// The brokers with their vitals and hosts, and what is wrong.
-#[derive(Serialize, JsonSchema)]
+#[derive(Debug, Serialize, serde::Deserialize, JsonSchema)]
 #[serde(untagged)]
-pub(crate) enum BrokerOverview {
+pub enum BrokerOverview {
     Cluster(ClusterOverview),
     Single(SingleBrokerOverview),
 }
 
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct ClusterOverview {
+#[derive(Debug, Serialize, serde::Deserialize, JsonSchema)]
+pub struct ClusterOverview {
     #[serde(flatten)]
-    progress: ClusterProgress,
-    now_ms: i64,
-    members: Vec<MemberOverview>,
+    pub progress: ClusterProgress,
+    pub now_ms: i64,
+    pub members: Vec<MemberOverview>,
     /// The owner of each shard; 0 if it has none.
-    shards: Vec<u64>,
-    findings: Vec<ListedFinding>,
+    pub shards: Vec<u64>,
+    pub findings: Vec<ListedFinding>,
 }
 
-#[derive(Serialize, JsonSchema)]
-struct MemberOverview {
+#[derive(Debug, Serialize, serde::Deserialize, JsonSchema)]
+pub struct MemberOverview {
     #[serde(flatten)]
-    status: MemberStatus,
+    pub status: MemberStatus,
     /// `null` if the member did not answer.
-    vitals: Option<BrokerVitals>,
-    /// `null` if the member did not answer, or runs an older version.
-    copy: Option<CopyStatus>,
+    pub vitals: Option<BrokerVitals>,
+    /// `null` if the member did not answer.
+    pub copy: Option<CopyStatus>,
     /// `null` also until the member has sealed samples.
-    raw_samples: Option<RawSampleReach>,
-    /// `null` if it did not answer, or runs an older version.
-    disk: Option<DiskUse>,
+    pub raw_samples: Option<RawSampleReach>,
+    /// `null` if it did not answer.
+    pub disk: Option<DiskUse>,
     #[serde(flatten)]
-    saved: SavedTimes,
-    hosts: HostSummary,
+    pub saved: SavedTimes,
+    pub hosts: HostSummary,
 }
 
 /// A broker in no cluster. It is shown as one member without an id, so clients read the same shape.
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct SingleBrokerOverview {
-    cluster: (),
-    now_ms: i64,
-    members: Vec<SingleMember>,
-    findings: Vec<ListedFinding>,
+#[derive(Debug, Serialize, serde::Deserialize, JsonSchema)]
+pub struct SingleBrokerOverview {
+    pub cluster: (),
+    pub now_ms: i64,
+    pub members: Vec<SingleMember>,
+    pub findings: Vec<ListedFinding>,
 }
 
-#[derive(Serialize, JsonSchema)]
-struct SingleMember {
-    id: (),
-    address: String,
-    me: bool,
-    vitals: BrokerVitals,
+#[derive(Debug, Serialize, serde::Deserialize, JsonSchema)]
+pub struct SingleMember {
+    pub id: (),
+    pub address: String,
+    pub me: bool,
+    pub vitals: BrokerVitals,
     /// `null` until it has sealed samples.
-    raw_samples: Option<RawSampleReach>,
-    /// `null` if it did not answer, or runs an older version.
-    disk: Option<DiskUse>,
+    pub raw_samples: Option<RawSampleReach>,
+    /// `null` if it did not answer.
+    pub disk: Option<DiskUse>,
     #[serde(flatten)]
-    saved: SavedTimes,
-    hosts: HostSummary,
+    pub saved: SavedTimes,
+    pub hosts: HostSummary,
 }
 
 /// How many hosts are in each state, and the first of their names.
-#[derive(Serialize, JsonSchema)]
-struct HostSummary {
-    fresh: u64,
-    late: u64,
-    lost: u64,
-    names: Vec<String>,
+#[derive(Debug, Serialize, serde::Deserialize, JsonSchema)]
+pub struct HostSummary {
+    pub fresh: u64,
+    pub late: u64,
+    pub lost: u64,
+    pub names: Vec<String>,
 }
 
 pub(crate) fn cluster(

@@ -4,4 +4,4 @@ pub(crate) mod metadata;
 mod status;
 pub(super) mod table;
 mod targets;
-pub(super) mod types;
+pub(crate) mod types;

@@ -22,65 +22,65 @@ pub(crate) struct TargetFilter {
     pub(crate) limit: Option<usize>,
 }
 
-#[derive(Default, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ScrapeTargetList")]
-pub(crate) struct TargetList {
+pub struct TargetList {
     /// Whether any broker has a prometheus.yml.
-    pub(crate) is_configured: bool,
+    pub is_configured: bool,
     /// By job name, whatever the filter is.
-    pub(crate) pools: BTreeMap<String, ListedPool>,
+    pub pools: BTreeMap<String, ListedPool>,
     /// Those that need attention come first.
-    pub(crate) targets: Vec<ListedTarget>,
+    pub targets: Vec<ListedTarget>,
     /// Whether more targets match than `limit`.
-    pub(crate) is_truncated: bool,
-    pub(crate) problems: BTreeSet<String>,
+    pub is_truncated: bool,
+    pub problems: BTreeSet<String>,
     /// The warnings about prometheus.yml.
-    pub(crate) notes: BTreeSet<String>,
+    pub notes: BTreeSet<String>,
 }
 
-#[derive(Default, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ScrapePoolCounts")]
-pub(crate) struct ListedPool {
-    up: usize,
-    down: usize,
-    unknown: usize,
-    pub(crate) dropped: usize,
+pub struct ListedPool {
+    pub up: usize,
+    pub down: usize,
+    pub unknown: usize,
+    pub dropped: usize,
     /// Targets of which some samples are not stored.
-    incomplete: usize,
+    pub incomplete: usize,
 }
 
-#[derive(Default, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ScrapeTarget")]
-pub(crate) struct ListedTarget {
-    pub(crate) id: String,
-    pub(crate) pool: String,
-    pub(crate) state: TargetState,
+pub struct ListedTarget {
+    pub id: String,
+    pub pool: String,
+    pub state: TargetState,
     /// Empty for a dropped target, like `labels`.
-    pub(crate) url: String,
-    pub(crate) labels: LabelSet,
-    pub(crate) discovered_labels: LabelSet,
-    pub(crate) steps: Vec<RelabelStep>,
+    pub url: String,
+    pub labels: LabelSet,
+    pub discovered_labels: LabelSet,
+    pub steps: Vec<RelabelStep>,
     /// Why it is down, or invalid and therefore dropped.
-    pub(crate) error: Option<String>,
+    pub error: Option<String>,
     /// Which samples of its last scrape were not stored.
-    pub(crate) warning: Option<String>,
-    pub(crate) scraped_ms: Option<i64>,
-    pub(crate) duration_s: f64,
-    pub(crate) samples: usize,
-    pub(crate) interval_ms: i64,
-    pub(crate) timeout_ms: i64,
+    pub warning: Option<String>,
+    pub scraped_ms: Option<i64>,
+    pub duration_s: f64,
+    pub samples: usize,
+    pub interval_ms: i64,
+    pub timeout_ms: i64,
     /// The broker that scrapes it; 0 outside a cluster.
-    pub(crate) broker: u64,
+    pub broker: u64,
     /// The host whose agent scrapes it instead.
-    pub(crate) agent: Option<String>,
+    pub agent: Option<String>,
 }
 
 #[derive(
-    Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, JsonSchema,
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "lowercase")]
 #[schemars(rename = "ScrapeTargetState")]
-pub(crate) enum TargetState {
+pub enum TargetState {
     Down,
     #[default]
     Unknown,
@@ -88,12 +88,12 @@ pub(crate) enum TargetState {
     Dropped,
 }
 
-#[derive(Serialize, Deserialize, JsonSchema)]
-pub(crate) struct RelabelStep {
-    pub(crate) rule: String,
-    pub(crate) line: usize,
-    pub(crate) labels: LabelSet,
-    pub(crate) is_kept: bool,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct RelabelStep {
+    pub rule: String,
+    pub line: usize,
+    pub labels: LabelSet,
+    pub is_kept: bool,
 }
 
 #[derive(Serialize, Deserialize)]

@@ -31,7 +31,7 @@ impl SessionServer {
     }
 
     /// Sets where verdicts on configuration trials go. In a cluster, [`Self::enter_cluster`] does this.
-    pub fn set_agreed(&mut self, plane: SyncSender<PlaneCommand>) {
+    pub(crate) fn set_agreed(&mut self, plane: SyncSender<PlaneCommand>) {
         self.rollout.set_plane(plane);
     }
 
@@ -77,7 +77,7 @@ impl SessionServer {
     }
 
     /// Sends a request to another broker. [`Self::poll_peer_answer`] returns the result under `ticket`.
-    pub fn question(&mut self, to: u64, ticket: u64, request: ApiRequest) {
+    pub(crate) fn question(&mut self, to: u64, ticket: u64, request: ApiRequest) {
         let opened =
             self.cluster.as_ref().and_then(|cluster| cluster.open_stream(&mut self.link, to));
         let Some(address) = opened else { return self.questions.fail(ticket) };
@@ -87,14 +87,14 @@ impl SessionServer {
     }
 
     /// Cancels a request whose answer nobody waits for any more.
-    pub fn forget_question(&mut self, ticket: u64) {
+    pub(crate) fn forget_question(&mut self, ticket: u64) {
         if let Some(address) = self.questions.cancel(ticket) {
             self.reset_stream(address);
         }
     }
 
     /// Returns the next result of a [`Self::question`].
-    pub fn poll_peer_answer(&mut self) -> Option<PeerAnswer> {
+    pub(crate) fn poll_peer_answer(&mut self) -> Option<PeerAnswer> {
         self.questions.poll()
     }
 

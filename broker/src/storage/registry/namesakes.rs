@@ -43,7 +43,7 @@ pub enum HostRename {
 impl HostRegistry {
     /// Takes the hosts that have just sent frames, and renames the namesakes that this confirms. Returns
     /// all renames since the last call.
-    pub fn renamed(&self, heard: impl Iterator<Item = HostId>) -> Vec<HostRename> {
+    pub(crate) fn renamed(&self, heard: impl Iterator<Item = HostId>) -> Vec<HostRename> {
         let mut memory = self.lock();
         let mut renamed = std::mem::take(&mut memory.namesakes.renamed);
 
@@ -58,7 +58,7 @@ impl HostRegistry {
 
     /// Compares the local hosts with `fleet`, the records of all brokers. `differing` lists the hosts whose
     /// series are stored here under another name.
-    pub fn learn_names(&self, fleet: &[HostInfo], differing: Vec<HostInfo>) {
+    pub(crate) fn learn_names(&self, fleet: &[HostInfo], differing: Vec<HostInfo>) {
         let mut memory = self.lock();
 
         // For a host that is connected here, the local record is the current one. All others follow the

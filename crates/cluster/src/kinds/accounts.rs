@@ -39,7 +39,7 @@ fn apply(state: &mut AgreedState, body: &Bytes) -> Result<u64, CommandRefusal> {
 }
 
 /// Users, keys and sessions. They were released together with alerting, so a cluster that uses one supports both.
-pub const FEATURE: ClusterFeature = ClusterFeature {
+pub(crate) const FEATURE: ClusterFeature = ClusterFeature {
     name: "accounts",
     is_in_use: |state| revision(state) != 0 || super::alerts::FEATURE.is_in_use(state),
 };

@@ -85,7 +85,7 @@ fn apply(state: &mut AgreedState, body: &Bytes) -> Result<u64, CommandRefusal> {
 }
 
 /// Keeps brokers that do not know these periods out of a cluster that has one. The last one is never removed.
-pub const FEATURE: ClusterFeature = ClusterFeature {
+pub(crate) const FEATURE: ClusterFeature = ClusterFeature {
     name: "mixed-series",
     is_in_use: |state| state.scan(&[KIND]).next().is_some(),
 };

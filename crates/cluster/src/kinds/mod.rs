@@ -31,8 +31,7 @@ pub mod tokens;
 pub mod versions;
 
 pub use crate::batches::{RecordView, RecordWrite};
-pub use crate::records::ClusterFeature;
-pub use crate::records::EncodedCommand;
+pub use crate::records::{ClusterFeature, EncodedCommand};
 
 use crate::records::AgreedKind;
 use crate::refusal::CommandRefusal;

@@ -10,7 +10,7 @@ use strobe_wire::ids::HostId;
 
 /// The stored revocation of one host.
 #[derive(Clone, PartialEq, Message)]
-pub struct Revocation {
+pub(crate) struct Revocation {
     /// Certificates that expire up to this second since 1970 are refused.
     #[prost(uint64, tag = "1")]
     pub refused_s: u64,

@@ -94,12 +94,6 @@ pub fn on_trial(state: &AgreedState) -> Option<ConfigVersion> {
     last(state).filter(|version| version.stage() == VersionStage::OnTrial)
 }
 
-/// Returns the version with this number, if it is still kept.
-#[must_use]
-pub fn version(state: &AgreedState, number: u64) -> Option<ConfigVersion> {
-    load(state, &key(KIND, &number.to_be_bytes()))
-}
-
 /// Returns a fingerprint that changes whenever a version does.
 #[must_use]
 pub fn mark(state: &AgreedState) -> u128 {

@@ -185,7 +185,7 @@ impl YamlNode {
     }
 
     /// Returns a copy of a map without its other keys.
-    pub fn with_only(&self, keys: &[&str]) -> Result<Self, FileProblem> {
+    pub(crate) fn with_only(&self, keys: &[&str]) -> Result<Self, FileProblem> {
         let entries = self.entries()?.iter().filter(|entry| keys.contains(&entry.name()));
         Ok(Self { content: NodeContent::Map(entries.cloned().collect()), ..self.clone() })
     }

@@ -5,7 +5,8 @@
 use super::node::{NodeContent, YamlEntry, YamlNode};
 use super::problem::FileProblem;
 use serde_saphyr::granit_parser::{Event, Marker, Options, Parser, ScalarKind};
-use std::collections::{BTreeMap, btree_map::Entry};
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 use strobe_wire::text_file;
 
@@ -37,7 +38,7 @@ pub fn parse(file: &str, bytes: &[u8]) -> Result<YamlNode, FileProblem> {
         let message = format!("the file is larger than {} MiB; split it", FILE_BYTES_MAX >> 20);
         return Err(FileProblem::new(file, message));
     }
-    let text = text_file::decode(&bytes).map_err(|why| FileProblem::new(file, why.to_string()))?;
+    let text = text_file::decode(bytes).map_err(|why| FileProblem::new(file, why.to_string()))?;
 
     let empty = YamlNode { file: file.into(), line: 1, column: 1, content: NodeContent::Null };
     // The parser counts columns from 0, and editors from 1.

@@ -4,7 +4,7 @@ use super::{BUCKETS_MAX, BucketScale, HistogramBucket, HistogramError, NativeHis
 
 /// What the numbers of buckets mean. Call [`Self::fill`] for each sign, and then [`Self::finish`].
 #[derive(Debug, Default)]
-pub struct BucketLayout {
+pub(crate) struct BucketLayout {
     /// Bucket `i` ends at 2^(`i` / 2^`schema`), unless this is [`CUSTOM_SCHEMA`].
     pub schema: i64,
     pub zero_threshold: f64,
@@ -13,14 +13,14 @@ pub struct BucketLayout {
 
 /// Consecutive buckets, which begin `offset` behind the end of the span before.
 #[derive(Clone, Copy, Debug)]
-pub struct BucketSpan {
+pub(crate) struct BucketSpan {
     pub offset: i64,
     pub length: u64,
 }
 
 /// The side of zero on which buckets lie.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum BucketSign {
+pub(crate) enum BucketSign {
     Positive,
     Negative,
 }
@@ -30,7 +30,7 @@ impl BucketLayout {
     ///
     /// # Errors
     /// They are invalid or too many.
-    pub fn fill(
+    pub(crate) fn fill(
         &self,
         histogram: &mut NativeHistogram,
         sign: BucketSign,
@@ -67,7 +67,7 @@ impl BucketLayout {
     ///
     /// # Errors
     /// The counts do not add up.
-    pub fn finish(
+    pub(crate) fn finish(
         &self,
         mut histogram: NativeHistogram,
         zero_count: f64,
@@ -178,6 +178,6 @@ fn power_of_two(eighths: i64) -> f64 {
 }
 
 /// The schema of a histogram that lists its bounds.
-pub const CUSTOM_SCHEMA: i64 = -53;
+pub(crate) const CUSTOM_SCHEMA: i64 = -53;
 /// Keeps both bounds of the widest bucket normal numbers.
 const END_MAX: i64 = 976 * 8;

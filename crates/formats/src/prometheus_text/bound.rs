@@ -44,8 +44,7 @@ pub fn normalized_bound(text: &str) -> Option<String> {
 }
 
 /// Writes a number as Go's shortest `%g` does, with `.0` after an integer.
-#[must_use]
-pub fn bound_text(bound: f64) -> String {
+pub(crate) fn bound_text(bound: f64) -> String {
     let scientific = format!("{bound:e}");
     let Some((digits, exponent)) = scientific.split_once('e') else {
         return if bound.is_nan() { scientific } else { format!("{bound:+}").replace('i', "I") };

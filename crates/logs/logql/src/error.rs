@@ -4,8 +4,7 @@ use crate::limits::{MEMORY_BYTES, RESPONSE_BYTES};
 use crate::stages::PipelineError;
 use crate::syntax::ParseError;
 use strobe_log_store::LogStoreError;
-use strobe_promql::MemoryShortage;
-use strobe_promql::QueryError;
+use strobe_promql::{MemoryShortage, QueryError};
 
 /// Why a query has no answer.
 #[derive(Debug, thiserror::Error)]

@@ -17,16 +17,6 @@ impl PatternId {
     pub fn of(text: &str) -> Self {
         Self(stable_hash(text.as_bytes()))
     }
-
-    /// Returns the id as a number.
-    pub fn as_u64(self) -> u64 {
-        self.0
-    }
-
-    /// Returns the id that [`Self::as_u64`] gave this number for.
-    pub fn from_u64(value: u64) -> Self {
-        Self(value)
-    }
 }
 
 impl fmt::Display for PatternId {

@@ -39,4 +39,3 @@ pub use id::{PatternId, PatternIdError};
 pub use miner::{MinerConfig, MinerLoadError, MinerStats, Observation, PatternMiner};
 pub use shape::LineShape;
 pub use shape::cache::ShapeCache;
-pub use writer::SHAPE_BYTES_MAX;

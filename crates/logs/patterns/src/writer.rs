@@ -151,7 +151,7 @@ fn is_joiner(character: char) -> bool {
 }
 
 /// The longest text of a shape or a pattern. The rest of a longer line is one wildcard.
-pub const SHAPE_BYTES_MAX: usize = 1024;
+pub(crate) const SHAPE_BYTES_MAX: usize = 1024;
 pub(crate) const WILDCARD: char = '\u{1}';
 pub(crate) const WILDCARD_BYTE: u8 = 1;
 const WILDCARD_TEXT: &str = "<_>";

@@ -38,7 +38,7 @@ pub fn decode_client_batch(
     }
     let LogBatch { runs } = LogBatch::decode(body).map_err(|error| match error {
         LogFormatError::Version(version) => ClientBatchError::Version(version),
-        other => ClientBatchError::Invalid(other.to_string()),
+        LogFormatError::Malformed => ClientBatchError::Invalid(error.to_string()),
     })?;
     let first = runs.first().ok_or_else(|| invalid("the batch is empty"))?;
     let is_consecutive = runs.array_windows().all(|[before, run]| {

@@ -10,7 +10,6 @@ pub(crate) struct Utf16Decoder {
 }
 
 impl Utf16Decoder {
-
     /// Returns the characters that a byte completes, with `None` for an unpaired surrogate.
     pub(crate) fn push(&mut self, byte: u8) -> impl Iterator<Item = Option<char>> + use<> {
         let mut units = [None; 2];

@@ -8,8 +8,7 @@ use crate::state::lock;
 use crate::store::LogStore;
 use crate::stream::StreamSelector;
 use std::ops::Range;
-use strobe_store::Note;
-use strobe_store::{LabelMatcher, RetentionCut, TimeRange};
+use strobe_store::{LabelMatcher, Note, RetentionCut, TimeRange};
 
 impl LogStore {
     /// Returns what the size limit has removed, of what the retention would still keep.

@@ -83,8 +83,8 @@ pub struct LineFilterError {
 
 impl LogStoreError {
     /// Returns whether the same call may succeed later, so that a sender should keep its entries and retry.
-    #[must_use]
-    pub fn is_temporary(&self) -> bool {
+    #[cfg(test)]
+    pub(crate) fn is_temporary(&self) -> bool {
         matches!(
             self,
             Self::Io { .. }

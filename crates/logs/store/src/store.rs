@@ -1,6 +1,5 @@
 //! The handle through which any thread reads and manages the store.
 
-use crate::backup::BackupSummary;
 use crate::block::BlockEncoding;
 use crate::config::{CompiledConfig, LogStoreConfig};
 use crate::error::LogStoreError;
@@ -10,7 +9,6 @@ use crate::scan::tail::tail;
 use crate::segment::reader::Segment;
 use crate::state::{SharedState, lock};
 use std::ops::ControlFlow;
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use strobe_store::{ExpiryLimit, NamedBytes};
@@ -225,7 +223,11 @@ impl LogStore {
     ///
     /// # Errors
     /// The directory is not empty, or an I/O operation failed. The caller removes the incomplete copy.
-    pub fn back_up(&self, to: &Path) -> Result<BackupSummary, LogStoreError> {
+    #[cfg(test)]
+    pub(crate) fn back_up(
+        &self,
+        to: &std::path::Path,
+    ) -> Result<crate::BackupSummary, LogStoreError> {
         self.snapshot().back_up(to)
     }
 }

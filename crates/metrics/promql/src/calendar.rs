@@ -3,9 +3,9 @@
 //! `jiff` knows only the years -9999 to 9999, and a query may ask for any. The calendar, with its weekdays,
 //! repeats every 400 years (an era), so a date is looked up in the era that begins in 1970 and shifted back.
 
-use jiff::civil::{Date, DateTime};
+use jiff::Timestamp;
+use jiff::civil::DateTime;
 use jiff::tz::Offset;
-use jiff::{Timestamp, ToSpan};
 
 /// The parts of a date, as PromQL's date functions return them.
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -26,17 +26,6 @@ pub(crate) struct DateParts {
     pub month: f64,
     /// The full year, such as 2024.
     pub year: f64,
-}
-
-/// A civil date.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct CivilDate {
-    /// The full year, such as 2024.
-    pub year: i64,
-    /// 1 to 12.
-    pub month: i64,
-    /// 1 to 31.
-    pub day: i64,
 }
 
 /// A time as the same time of the era that begins in 1970, and the years by which it lies after that.
@@ -70,29 +59,6 @@ impl DateParts {
     }
 }
 
-impl CivilDate {
-    /// Returns the days since 1970-01-01. A day beyond the end of its month counts on into the next.
-    #[must_use]
-    pub fn days(self) -> i64 {
-        let months = (self.year - 1970) * 12 + self.month - 1;
-        let first = EPOCH + months.rem_euclid(ERA_YEARS * 12).months();
-        let days_in_era = first.duration_since(EPOCH).as_secs() / DAY_S;
-        months.div_euclid(ERA_YEARS * 12) * ERA_DAYS + days_in_era + self.day - 1
-    }
-
-    /// The reverse of [`CivilDate::days`].
-    #[must_use]
-    pub fn from_days(days: i64) -> Self {
-        // Whole eras are taken out first, because the seconds of so many days could overflow.
-        let shifted = EraTime::at(days.rem_euclid(ERA_DAYS) * DAY_S);
-        Self {
-            year: shifted.year() + days.div_euclid(ERA_DAYS) * ERA_YEARS,
-            month: shifted.time.month().into(),
-            day: shifted.time.day().into(),
-        }
-    }
-}
-
 impl EraTime {
     fn at(seconds: i64) -> Self {
         let in_era = Timestamp::from_second(seconds.rem_euclid(ERA_DAYS * DAY_S));
@@ -107,7 +73,6 @@ impl EraTime {
     }
 }
 
-const EPOCH: Date = Date::constant(1970, 1, 1);
 const DAY_S: i64 = 86_400;
 const ERA_YEARS: i64 = 400;
 const ERA_DAYS: i64 = 146_097;
@@ -115,20 +80,6 @@ const ERA_DAYS: i64 = 146_097;
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn dates_go_there_and_back() {
-        let mut previous = CivilDate::from_days(-800_000);
-        for days in -799_999..800_000 {
-            let date = CivilDate::from_days(days);
-            assert_eq!(date.days(), days);
-            let next_day = date.day == previous.day + 1 && date.month == previous.month;
-            assert!(next_day || date.day == 1, "{date:?}");
-            previous = date;
-        }
-        assert_eq!(CivilDate::from_days(0), CivilDate { year: 1970, month: 1, day: 1 });
-        assert_eq!(CivilDate::from_days(11_016), CivilDate { year: 2000, month: 2, day: 29 });
-    }
 
     #[test]
     fn years_beyond_9999_have_dates() {

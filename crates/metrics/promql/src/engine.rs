@@ -8,13 +8,12 @@ use crate::deadline::{Deadline, WorkMeter};
 use crate::error::QueryError;
 use crate::label_lists::LabelListQuestion;
 use crate::limits::QueryLimits;
-use crate::memory::QueryMemory;
-use crate::memory::is_out_of_memory;
+use crate::memory::{QueryMemory, is_out_of_memory};
 use crate::notes::QueryNotes;
 use crate::options::ReadOptions;
 use crate::owners::SeriesOwners;
 use crate::parse::{parse, parse_for_step};
-use crate::peers::{PeerSelection, PeerSelectionResult, PeerSelector, PeerStores};
+use crate::peers::{PeerSelection, PeerSelector, PeerStores};
 use crate::pushdown::{self, StepsQuestion};
 use crate::read_plan::ReadBudget;
 use crate::result_cache::{CacheableQuery, ChangesQuestion, ResultCache, look_ahead_ms};
@@ -305,10 +304,7 @@ impl QueryEngine {
         deadline: Deadline<'_>,
     ) -> Result<Store, QueryError> {
         let Some(peer_selector) = &self.peer_selector else { return Ok(self.store.clone()) };
-        Ok(match peer_selector.select(selection, &self.store, deadline)? {
-            PeerSelectionResult::All(peer_parts) => self.store.with(peer_parts),
-            PeerSelectionResult::Coarser(_) => self.store.clone(),
-        })
+        Ok(self.store.with(peer_selector.select(selection, &self.store, deadline)?))
     }
 
     /// Returns the most bytes that any query held since the last call.

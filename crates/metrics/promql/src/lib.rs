@@ -93,28 +93,24 @@ mod deadline;
 mod memory;
 mod notes;
 
-pub use calendar::CivilDate;
 pub use deadline::{CallerHandle, ClockReading, Deadline};
 pub use dry_run::check_evaluable;
 pub use engine::{QueryEngine, QueryOutput, StandingAnswer};
 pub use error::QueryError;
 pub use limits::QueryLimits;
+pub use native_histograms::{HistogramSeries, regroup_histograms, regroup_histograms_in_order};
+pub use notes::RemarkKind;
 pub use options::ReadOptions;
 pub use overlay::SeriesOverlay;
-pub use parse::{parse, selector};
-pub use peers::{PeerSelection, PeerSelectionResult, PeerSelector, PeerStores};
+pub use owners::{SeriesOwner, SeriesOwners};
+pub use parse::{parse, prettify, selector};
+pub use patterns::{query_pattern_excess, query_patterns};
+pub use peers::{PeerSelection, PeerSelector, PeerStores};
 pub use scope::LabelScope;
+pub use selections::{QuerySelection, query_selections};
 pub use series_labels::SeriesLabels;
 pub use shortage::MemoryShortage;
 pub use standing::StandingQuery;
 pub use syntax::operands;
 pub use value::{NAME, RawSeries, Sample, number};
-pub use {
-    native_histograms::{HistogramSeries, regroup_histograms, regroup_histograms_in_order},
-    notes::RemarkKind,
-    owners::{SeriesOwner, SeriesOwners},
-    parse::prettify,
-    patterns::{query_pattern_excess, query_patterns},
-    selections::{QuerySelection, query_selections},
-    version::PromQlVersion,
-};
+pub use version::PromQlVersion;

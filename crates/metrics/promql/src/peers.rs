@@ -25,7 +25,7 @@ pub trait PeerSelector: Debug + Send + Sync {
         selection: PeerSelection<'_>,
         store: &Store,
         deadline: Deadline<'_>,
-    ) -> Result<PeerSelectionResult, QueryError>;
+    ) -> Result<PeerParts, QueryError>;
 
     /// Notes as a warning of `store` what the cluster has lost of a range. [`Self::select`] does that by itself.
     fn warn_of_losses(&self, _range: TimeRange, _store: &Store) {}
@@ -57,14 +57,4 @@ pub struct PeerSelection<'a> {
     pub limits: ScanLimits,
     /// With [`PageDepth::Names`]: peers need only send enough series to answer this question.
     pub labels: Option<&'a LabelQuestion>,
-}
-
-/// The peers' answer to a selection.
-#[derive(Debug)]
-pub enum PeerSelectionResult {
-    /// Everything that the peers have, to be read together with the local store.
-    All(PeerParts),
-    /// A peer has only rollups for that time, and proposes this step, in ms. It does so only for a window that the step
-    /// divides, which the engine never names.
-    Coarser(i64),
 }

@@ -6,7 +6,7 @@
 use crate::context::Evaluation;
 use crate::error::QueryError;
 use crate::memory::HeldBytes;
-use crate::peers::{PeerSelection, PeerSelectionResult};
+use crate::peers::PeerSelection;
 use crate::pieces::LeafPiece;
 use crate::read_plan::{ReadPlan, ScannedColumn, Tier};
 use crate::reduce::{CleanColumn, LeafReduction, StepReducer, without_stale};
@@ -186,13 +186,7 @@ impl Evaluation<'_> {
             });
         };
         let selection = PeerSelection { matchers, range, depth, limits, labels: None };
-        let PeerSelectionResult::All(peer_parts) =
-            peers.select(selection, self.store, self.meter.deadline())?
-        else {
-            return Err(QueryError::Internal(
-                "a broker proposed rollups although none was asked to",
-            ));
-        };
+        let peer_parts = peers.select(selection, self.store, self.meter.deadline())?;
 
         // Unlike local samples, those of the peers are all in memory during the scan.
         self.meter.memory.charge(peer_parts.bytes())?;

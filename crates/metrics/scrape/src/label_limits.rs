@@ -1,7 +1,8 @@
 //! What the store can hold of the labels of a series.
 
-use strobe_wire::limits::SERIES_LABELS_MAX;
-use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, LABELS_MAX};
+use strobe_wire::limits::{
+    LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, LABELS_MAX, SERIES_LABELS_MAX,
+};
 use strobe_wire::schema::Labels;
 
 /// Returns the limit that labels exceed, as words that follow "it has".

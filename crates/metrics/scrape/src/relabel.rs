@@ -109,7 +109,7 @@ impl RelabelRule {
         self.node.line()
     }
 
-    pub fn read_all(
+    pub(crate) fn read_all(
         parent: &YamlNode,
         key: &str,
         dialect: ScrapeDialect,

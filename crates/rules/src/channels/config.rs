@@ -6,8 +6,7 @@ use crate::notification::ChannelId;
 use serde_json::Value;
 use std::fmt;
 use strobe_config::http_settings::{check_at_most_one, check_http, check_tls};
-use strobe_config::keys::ChannelSettings;
-use strobe_config::keys::host_of;
+use strobe_config::keys::{ChannelSettings, host_of};
 
 /// One entry in a receiver's list of `email_configs`, `webhook_configs` and so on.
 #[derive(Clone)]

@@ -10,8 +10,7 @@ use gotmpl::TemplateError;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use strobe_config::keys::ChannelSettings;
-use strobe_config::keys::SettingsReader;
+use strobe_config::keys::{ChannelSettings, SettingsReader};
 use strobe_wire::text_file;
 
 /// The receivers of an `alertmanager.yml`.
@@ -71,7 +70,7 @@ impl ChannelSet {
 
         // A line that ends in CRLF would put a carriage return into a subject or a URL.
         let text =
-            text_file::decode(&bytes).map_err(|why| FileProblem::new(name, why.to_string()))?;
+            text_file::decode(bytes).map_err(|why| FileProblem::new(name, why.to_string()))?;
         let text = text.replace("\r\n", "\n");
         self.library.add(TemplateSource { name, text: &text }).map_err(|error| match error {
             TemplateError::Parse { line, col, message, .. }
@@ -112,8 +111,7 @@ impl ChannelSet {
     }
 
     /// Returns whether a receiver has this name.
-    #[must_use]
-    pub fn has_receiver(&self, name: &str) -> bool {
+    pub(crate) fn has_receiver(&self, name: &str) -> bool {
         self.receivers.contains_key(name)
     }
 

@@ -35,8 +35,7 @@ pub fn default_rule_file(disabled: &[String]) -> String {
 
 /// Returns the text of the default rules that say that other rules are blind, without those named in `disabled`. They
 /// stay on when the default rules are turned off.
-#[must_use]
-pub fn safeguard_rule_file(disabled: &[String]) -> String {
+pub(crate) fn safeguard_rule_file(disabled: &[String]) -> String {
     let others = default_rule_names().into_iter().filter(|name| !SAFEGUARDS.contains(name));
     default_rule_file(&Vec::from_iter(others.map(str::to_owned).chain(disabled.iter().cloned())))
 }

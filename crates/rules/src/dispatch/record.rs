@@ -121,8 +121,6 @@ pub(super) fn hash_key<'a>(texts: impl IntoIterator<Item = &'a str>) -> u64 {
 
 /// The largest value of a record.
 pub const RECORD_BYTES_MAX: usize = 96 << 10;
-/// The table of silences, which can be restored without the others.
-pub const SILENCE_TABLE: u8 = RecordTable::Silences as u8;
 const FORMAT_VERSION: u8 = 1;
 const TABLES: [RecordTable; 11] = [
     RecordTable::Silences,

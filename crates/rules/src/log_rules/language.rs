@@ -87,7 +87,7 @@ impl<'a> FileLanguage<'a> {
     fn find_signs(&self) -> LanguageSigns {
         // Only the tools for Loki's ruler write this key.
         let has_namespace = self.root.field("namespace").is_some();
-        let is_marked = text_file::decode(&self.bytes)
+        let is_marked = text_file::decode(self.bytes)
             .is_ok_and(|text| text.lines().any(|line| line == LOKI_MARK));
         let mut signs = LanguageSigns { has_logql: has_namespace || is_marked, has_promql: false };
 

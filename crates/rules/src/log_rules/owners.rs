@@ -13,8 +13,7 @@ use strobe_logql::syntax::ast::{
 };
 use strobe_logql::{Direction, LogEngine, LogQueryLimits, PageQuery};
 use strobe_promql::{LabelScope, NAME, SeriesLabels, SeriesOwners};
-use strobe_store::Note;
-use strobe_store::{LabelMatcher, MatchOp};
+use strobe_store::{LabelMatcher, MatchOp, Note};
 
 /// Like [`query_logs`], with separate series for each owner. It is for the default rules, which aggregate only with
 /// `sum by` and `max by`, and match series on all their labels.

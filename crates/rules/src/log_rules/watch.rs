@@ -13,8 +13,7 @@
 use super::owners::query_logs_by_owner;
 use super::{LATE_MS_MAX, to_ms, to_ns};
 use crate::rule_file::RuleDefinition;
-use crate::rule_state::PartialReason;
-use crate::rule_state::{QueryAnswer, RecordedSample};
+use crate::rule_state::{PartialReason, QueryAnswer, RecordedSample};
 use std::collections::{BTreeMap, VecDeque};
 use strobe_logql::{LogEngine, ResultLine, TailQuery};
 use strobe_promql::{SeriesLabels, SeriesOwners};

@@ -58,7 +58,7 @@ impl<'a> MessageRenderer<'a> {
     }
 
     /// Returns the labels of the route, without those whose templates fail.
-    pub fn route_labels(&self) -> LabelSet {
+    pub(crate) fn route_labels(&self) -> LabelSet {
         if self.context.route_labels.0.is_empty() {
             return LabelSet::default();
         }

@@ -96,7 +96,7 @@ impl RuleFile {
 
     /// Returns whether the file has LogQL, or keys that are for rules over logs.
     #[must_use]
-    pub fn is_about_logs(&self) -> bool {
+    pub(crate) fn is_about_logs(&self) -> bool {
         self.rules().any(|rule| rule.is_about_logs)
     }
 

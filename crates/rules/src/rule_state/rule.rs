@@ -7,7 +7,7 @@ use super::data_gap::DataGap;
 use super::evidence::{AbsenceVerdict, EvidenceGatherer, RETIRED, has_host_returned};
 use super::late_samples::LossyFailure;
 use super::partial_recordings::{PartialInput, RecordingDoubt};
-use super::round::{EvaluationRound, INSTANCE, UP};
+use super::round::EvaluationRound;
 use super::source::RecordedSample;
 use crate::alert_timer::PendingBreaks;
 use crate::default_rules::is_heartbeat;
@@ -88,12 +88,6 @@ impl RuleState {
     #[must_use]
     pub fn partial_reason(&self) -> Option<&str> {
         self.gap.as_ref().map(|gap| gap.reason.as_str()).or(self.overdue_reason.as_deref())
-    }
-
-    /// Returns the hosts that this rule has an alert about, if it is a rule about lost hosts.
-    pub fn lost_instances(&self) -> impl Iterator<Item = &str> {
-        let alerts = self.definition.reads(UP).then(|| self.alerts());
-        alerts.into_iter().flatten().map(|alert| alert.series.value(INSTANCE))
     }
 
     /// Moves the times from which `for` and `keep_firing_for` count.

@@ -5,8 +5,7 @@ use super::notation::{ValueRun, parse_series, parse_values};
 use crate::labels::{ALERT_NAME, LabelSet};
 use crate::rule_state::{MissingDataPolicy, RecordedSample, RuleSettings};
 use crate::yaml::{self, FileProblem, YamlNode};
-use strobe_promql::PromQlVersion;
-use strobe_promql::SeriesLabels;
+use strobe_promql::{PromQlVersion, SeriesLabels};
 
 /// A file of unit tests for rules.
 #[derive(Debug)]

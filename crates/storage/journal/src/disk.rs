@@ -91,8 +91,7 @@ pub(crate) fn watched_commits(dir: &Path) -> Option<CommitMethod> {
 }
 
 /// Returns whether this thread has a hook. If so, no disk call may bypass this module.
-#[must_use]
-pub fn is_watched() -> bool {
+pub(crate) fn is_watched() -> bool {
     WATCHER.with_borrow(Option::is_some)
 }
 

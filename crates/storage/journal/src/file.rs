@@ -142,15 +142,6 @@ impl Journal {
         Ok(at)
     }
 
-    /// Returns the commit method in use.
-    #[must_use]
-    pub fn commits(&self) -> CommitMethod {
-        match self.engine {
-            CommitEngine::Plain => CommitMethod::Plain,
-            CommitEngine::Uring(_) | CommitEngine::Watched => CommitMethod::Uring,
-        }
-    }
-
     /// Adds one record, the concatenation of `parts`, to the next commit.
     ///
     /// # Errors

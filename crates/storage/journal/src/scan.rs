@@ -1,7 +1,6 @@
 //! Reads one file of records with a bounded buffer, skipping whatever is damaged.
 
-use crate::error::DamageKind;
-use crate::error::{JournalDamage, JournalError};
+use crate::error::{DamageKind, JournalDamage, JournalError};
 use crate::record::{HEADER_BYTES, MAGIC, RECORD_BYTES_MAX, crc};
 use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};

@@ -51,13 +51,13 @@ pub struct NamedBroker {
 impl Note {
     /// Returns whether it is only a notice: the data is gone for good or still with its host, so rules do not wait for it.
     #[must_use]
-    pub fn is_notice(&self) -> bool {
+    pub(crate) fn is_notice(&self) -> bool {
         matches!(self.cause(), Self::RetentionCut { .. } | Self::RestoreGap(_) | Self::LateSamples)
     }
 
     /// Returns the note without the broker that has passed it on.
     #[must_use]
-    pub fn cause(&self) -> &Self {
+    pub(crate) fn cause(&self) -> &Self {
         match self {
             Self::FromBroker { note, .. } => note.cause(),
             other => other,

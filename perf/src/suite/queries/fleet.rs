@@ -12,7 +12,7 @@ use strobe_wire::schema::{Column, ColumnKind, Labels, Schema};
 
 /// Hosts whose series continue from one request to the next.
 #[derive(Debug)]
-pub struct QueriedFleet {
+pub(crate) struct QueriedFleet {
     hosts: Vec<Vec<GeneratedSeries>>,
 }
 
@@ -38,7 +38,7 @@ enum SeriesMotion {
 
 /// The times of a batch of samples.
 #[derive(Clone, Copy, Debug)]
-pub struct SampleSpan {
+pub(crate) struct SampleSpan {
     /// The time of the first sample.
     pub start_ms: i64,
     /// The time between two samples.
@@ -49,21 +49,19 @@ pub struct SampleSpan {
 
 impl QueriedFleet {
     /// Creates the hosts from a fixed seed.
-    #[must_use]
-    pub fn new(hosts: usize) -> Self {
+    pub(crate) fn new(hosts: usize) -> Self {
         let mut random = SeededRandom::new(0x5eed);
         let hosts = (0..hosts).map(|host| series(&instance(host), &mut random)).collect();
         Self { hosts }
     }
 
     /// Returns the number of series of all hosts.
-    #[must_use]
-    pub fn series(&self) -> usize {
+    pub(crate) fn series(&self) -> usize {
         self.hosts.iter().map(Vec::len).sum()
     }
 
     /// Encodes the next samples of `hosts` hosts, from number `first` on, as a remote-write request.
-    pub fn request(&mut self, first: usize, hosts: usize, span: SampleSpan) -> Vec<u8> {
+    pub(crate) fn request(&mut self, first: usize, hosts: usize, span: SampleSpan) -> Vec<u8> {
         let mut all = Vec::with_capacity(hosts * 150);
         for host in self.hosts.iter_mut().skip(first).take(hosts) {
             for series in host {
@@ -81,8 +79,7 @@ impl QueriedFleet {
     }
 
     /// Returns the schemas of a host, divided into sections as by Strobe's agent.
-    #[must_use]
-    pub fn schemas(&self) -> Vec<Schema> {
+    pub(crate) fn schemas(&self) -> Vec<Schema> {
         let section =
             |series: &GeneratedSeries| match series.labels.value("__name__").unwrap_or_default() {
                 name if name.starts_with("node_cpu_") => "cpu",
@@ -108,7 +105,12 @@ impl QueriedFleet {
     }
 
     /// Like [`Self::request`], but returns the samples as agents' rows.
-    pub fn rows(&mut self, first: usize, hosts: usize, span: SampleSpan) -> Vec<HostHistory> {
+    pub(crate) fn rows(
+        &mut self,
+        first: usize,
+        hosts: usize,
+        span: SampleSpan,
+    ) -> Vec<HostHistory> {
         let selected = self.hosts.iter_mut().enumerate().skip(first).take(hosts);
         selected
             .map(|(number, host)| {

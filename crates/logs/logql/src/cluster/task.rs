@@ -13,8 +13,7 @@ use strobe_log_store::{
     ArrivalCursor, ClassRequest, EntryContent, LineClasses, LineFilter, LogSnapshot, ScanOrder,
     ScanRequest, ScanSummary, ScannedEntry, SourceCoverage, StreamVolume, TailSummary,
 };
-use strobe_store::Note;
-use strobe_store::{CompiledMatcher, LabelMatcher};
+use strobe_store::{CompiledMatcher, LabelMatcher, Note};
 use strobe_wire::logs::EntryKey;
 
 /// A question that every broker can answer alone.

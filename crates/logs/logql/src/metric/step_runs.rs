@@ -5,8 +5,7 @@
 
 use super::steps::StepRange;
 use crate::cluster::gather::QueryRun;
-use crate::error::LogQueryError;
-use crate::error::SIZE_LIMITS;
+use crate::error::{LogQueryError, SIZE_LIMITS};
 use crate::limits::MEMORY_BYTES;
 
 /// Consecutive steps of a query.

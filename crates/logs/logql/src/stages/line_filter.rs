@@ -20,7 +20,7 @@ pub(crate) struct LineFilterStep {
 ///
 /// # Errors
 /// The pipeline has a stage other than a line filter, or uses `ip()`.
-pub fn deletion_conditions(log: &LogExpr) -> Result<Vec<LineCondition>, PipelineError> {
+pub(crate) fn deletion_conditions(log: &LogExpr) -> Result<Vec<LineCondition>, PipelineError> {
     let mut conditions = Vec::new();
     for stage in &log.stages {
         let of_stage = store_conditions(stage)?;

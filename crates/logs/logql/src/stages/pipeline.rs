@@ -8,13 +8,14 @@ use super::line_filter::{address_condition, compile_conditions, store_conditions
 use super::processor::LineProcessor;
 use super::step::PipelineStep;
 use crate::syntax::ast::{Grouping, LogExpr, RangeAggregation, RangeFunction, UnwrapConversion};
-use strobe_log_store::{LineCondition, LineFilter};
+use strobe_log_store::LineFilter;
 use strobe_wire::logs::LogLabel;
 
 /// The compiled stages of a query.
 #[derive(Debug)]
 pub struct Pipeline {
-    prefilter: Vec<LineCondition>,
+    #[cfg(test)]
+    prefilter: Vec<strobe_log_store::LineCondition>,
     pub(super) line_filter: LineFilter,
     pub(super) steps: Vec<PipelineStep>,
     pub(super) demand: LabelDemand,
@@ -59,7 +60,15 @@ impl Pipeline {
         }
         let mut line_filter = compile_conditions(&prefilter)?;
         add_field_hints(&log.stages, &mut line_filter);
-        Ok(Self { prefilter, line_filter, steps, demand: LabelDemand::All, sampling: None, now_ns })
+        Ok(Self {
+            #[cfg(test)]
+            prefilter,
+            line_filter,
+            steps,
+            demand: LabelDemand::All,
+            sampling: None,
+            now_ns,
+        })
     }
 
     /// Compiles the pipeline of a range aggregation. Processed lines have the labels of their series.
@@ -68,7 +77,7 @@ impl Pipeline {
     ///
     /// # Errors
     /// A stage is invalid. The parser has refused those already.
-    pub fn compile_samples(
+    pub(crate) fn compile_samples(
         range: &RangeAggregation,
         outer: Option<&Grouping>,
         now_ns: i64,
@@ -118,6 +127,7 @@ impl Pipeline {
     /// Returns a pipeline of steps that have no template.
     pub(super) fn of_steps(steps: Vec<PipelineStep>, demand: LabelDemand) -> Self {
         Self {
+            #[cfg(test)]
             prefilter: Vec::new(),
             line_filter: LineFilter::default(),
             steps,
@@ -139,27 +149,25 @@ impl Pipeline {
     }
 
     /// Returns the line filters that the scan must apply. A processor applies them only to gap markers.
-    #[must_use]
-    pub fn prefilter(&self) -> &[LineCondition] {
+    #[cfg(test)]
+    pub(crate) fn prefilter(&self) -> &[strobe_log_store::LineCondition] {
         &self.prefilter
     }
 
-    /// Returns [`Self::prefilter`], compiled.
+    /// Returns the line filters that the store applies.
     #[must_use]
     pub fn line_filter(&self) -> &LineFilter {
         &self.line_filter
     }
 
     /// Returns whether the result depends on the text of entries that have passed the prefilter.
-    #[must_use]
-    pub fn needs_text(&self) -> bool {
+    pub(crate) fn needs_text(&self) -> bool {
         self.sampling.as_ref().is_none_or(|it| matches!(it.value, SampleSource::LineLength))
             || self.steps.iter().any(PipelineStep::reads_line)
     }
 
     /// Returns whether it may drop or change an entry that has passed the prefilter.
-    #[must_use]
-    pub fn has_stages(&self) -> bool {
+    pub(crate) fn has_stages(&self) -> bool {
         !self.steps.is_empty()
             || self
                 .sampling
@@ -168,8 +176,7 @@ impl Pipeline {
     }
 
     /// Returns whether all entries of the stream pass, and belong to one series.
-    #[must_use]
-    pub fn depends_only_on(&self, stream: &[LogLabel]) -> bool {
+    pub(crate) fn depends_only_on(&self, stream: &[LogLabel]) -> bool {
         let Some(SamplingPlan { grouping, .. }) = &self.sampling else { return false };
         // Metadata can hide a stream label only under these names.
         let is_fixed = |name: &String| {

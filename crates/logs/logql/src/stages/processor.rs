@@ -114,8 +114,7 @@ impl<'a> ProcessedLine<'a> {
     }
 
     /// Returns whether it has all labels of its stream, with their values.
-    #[must_use]
-    pub fn has_stream_unchanged(&self) -> bool {
+    pub(crate) fn has_stream_unchanged(&self) -> bool {
         self.labels.has_stream_unchanged()
     }
 
@@ -126,8 +125,7 @@ impl<'a> ProcessedLine<'a> {
     }
 
     /// Returns whether it has an error that no filter or grouping on `__error__` has asked for.
-    #[must_use]
-    pub fn fails_metric_query(&self) -> bool {
+    pub(crate) fn fails_metric_query(&self) -> bool {
         self.error().is_some() && !self.labels.is_error_accepted
     }
 }

@@ -119,8 +119,7 @@ impl Comparison {
 
 impl BinaryOperator {
     /// Returns how it is written.
-    #[must_use]
-    pub fn symbol(self) -> &'static str {
+    pub(crate) fn symbol(self) -> &'static str {
         match self {
             Self::Or => "or",
             Self::And => "and",

@@ -59,13 +59,13 @@ impl LineShape {
     }
 
     /// Whether the line has a level of warning or worse, or a word such as `failed`.
-    pub fn is_problem(&self) -> bool {
+    pub(crate) fn is_problem(&self) -> bool {
         self.severity == LineSeverity::Problem
             || words(&self.text).any(|word| word_kind(word) == WordKind::Trouble)
     }
 
     /// Makes the line [a problem](Self::is_problem), for a level that is not in its text.
-    pub fn mark_problem(&mut self) {
+    pub(crate) fn mark_problem(&mut self) {
         self.severity = LineSeverity::Problem;
     }
 

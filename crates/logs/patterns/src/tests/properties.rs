@@ -1,7 +1,8 @@
 //! What holds for any lines. `PROPTEST_CASES` sets how many are tried.
 
 use super::group_lines;
-use crate::{LineShape, MinerConfig, PatternMiner, SHAPE_BYTES_MAX};
+use crate::writer::SHAPE_BYTES_MAX;
+use crate::{LineShape, MinerConfig, PatternMiner};
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::RngSeed;

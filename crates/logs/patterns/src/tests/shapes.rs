@@ -1,6 +1,7 @@
 //! Lines and their shapes, side by side.
 
-use crate::{LineShape, PatternId, SHAPE_BYTES_MAX};
+use crate::writer::SHAPE_BYTES_MAX;
+use crate::{LineShape, PatternId};
 
 #[track_caller]
 fn check(cases: &[[&str; 2]]) {

@@ -100,8 +100,7 @@ impl PipelineSet {
     }
 
     /// Returns whether any step redacts.
-    #[must_use]
-    pub fn redacts(&self) -> bool {
+    pub(crate) fn redacts(&self) -> bool {
         let mut steps = self.pipelines.iter().flat_map(|pipeline| pipeline.steps.iter());
         steps.any(|step| matches!(step.action, StepAction::Redact(_)))
     }

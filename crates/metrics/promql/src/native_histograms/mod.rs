@@ -26,7 +26,7 @@ use crate::call_arguments::FunctionCall;
 use crate::context::{Evaluation, HistogramUse};
 use crate::error::QueryError;
 use crate::memory::HeldBytes;
-use crate::peers::{PeerSelection, PeerSelectionResult};
+use crate::peers::PeerSelection;
 use crate::step_values::StepValues;
 use crate::value::{ExpressionValue, NAME, RawSeries, StepGrid, StepSeries, Vector};
 use foldhash::HashSet;
@@ -220,8 +220,8 @@ impl Evaluation<'_> {
             .peer_selector
             .map(|peers| peers.select(selection, self.store, self.meter.deadline()));
         let store = match sent.transpose()? {
-            Some(PeerSelectionResult::All(parts)) => self.store.with(parts),
-            _ => self.store.clone(),
+            Some(parts) => self.store.with(parts),
+            None => self.store.clone(),
         };
         Ok(!store.select(matchers, self.range, &limits)?.is_empty())
     }

@@ -6,8 +6,8 @@ use super::*;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use strobe_promql::{
-    Deadline, LabelScope, PeerSelection, PeerSelectionResult, PeerSelector, PeerStores,
-    PromQlVersion, QueryEngine, QueryError, QueryLimits, QueryOutput, RawSeries,
+    Deadline, LabelScope, PeerSelection, PeerSelector, PeerStores, PromQlVersion, QueryEngine,
+    QueryError, QueryLimits, QueryOutput, RawSeries,
 };
 
 /// The same peer, as an older broker that can only send samples.
@@ -26,7 +26,7 @@ impl PeerSelector for OlderPeer {
         selection: PeerSelection<'_>,
         store: &Store,
         deadline: Deadline<'_>,
-    ) -> Result<PeerSelectionResult, QueryError> {
+    ) -> Result<PeerParts, QueryError> {
         self.0.select(selection, store, deadline)
     }
 }

@@ -3,10 +3,11 @@
 use super::fixtures::{Place, T0, row_of, settle};
 use super::*;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use strobe_promql::{
-    ClockReading, Deadline, PeerSelection, PeerSelectionResult, PeerSelector, PeerStores,
-    QueryEngine, QueryError, QueryLimits,
+    ClockReading, Deadline, PeerSelection, PeerSelector, PeerStores, QueryEngine, QueryError,
+    QueryLimits,
 };
 use strobe_wire::ids::{BootId, HostId};
 use strobe_wire::random::SeededRandom;
@@ -227,7 +228,7 @@ impl PeerSelector for LocalPeer {
         selection: PeerSelection<'_>,
         store: &Store,
         _: Deadline<'_>,
-    ) -> Result<PeerSelectionResult, QueryError> {
+    ) -> Result<PeerParts, QueryError> {
         let PeerSelection { matchers, range, depth, limits, .. } = selection;
         let (matchers, version) = (matchers.to_vec(), PAGE_VERSION);
         let request =
@@ -240,7 +241,7 @@ impl PeerSelector for LocalPeer {
         } else {
             parts.take(&self.engine.store().page(&request, &|| false)?).unwrap();
         }
-        Ok(PeerSelectionResult::All(parts))
+        Ok(parts)
     }
 
     fn ask_standing(

@@ -37,7 +37,7 @@ pub struct ServerAddress {
 pub struct HiddenText(pub String);
 
 #[derive(Clone, Debug)]
-pub struct NamedFilter {
+pub(crate) struct NamedFilter {
     pub name: String,
     pub values: Vec<String>,
 }

@@ -59,8 +59,7 @@ impl XmlElement {
     }
 
     /// Returns the children of the element at a path.
-    #[must_use]
-    pub fn items(&self, path: &str) -> &[Self] {
+    pub(crate) fn items(&self, path: &str) -> &[Self] {
         self.find(path).map_or(&[], |element| &element.children)
     }
 }

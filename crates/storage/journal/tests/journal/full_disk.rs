@@ -19,7 +19,7 @@ fn record(number: u32, bytes: usize) -> Vec<u8> {
 fn read(dir: &Path) -> Vec<Vec<u8>> {
     let mut records = Vec::new();
     let damage = Journal::recover(dir, strobe_journal::ScanBounds::WIDE, &mut |_, record| {
-        records.push(record.to_vec())
+        records.push(record.to_vec());
     })
     .unwrap()
     .damage;

@@ -113,7 +113,7 @@ fn fill_at(engine: CommitMethod, full_at: u32, part: usize) -> bool {
 
     let mut found = Vec::new();
     let damage = Journal::recover(&dir, strobe_journal::ScanBounds::WIDE, &mut |_, record| {
-        found.push(record.to_vec())
+        found.push(record.to_vec());
     })
     .unwrap()
     .damage;

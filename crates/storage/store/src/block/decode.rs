@@ -12,9 +12,8 @@ use super::format::{
 use super::gathered::GatheredSeries;
 use super::rows::{RowTable, Sample};
 use super::wide::with_wide_instructions;
-use crate::DecodeError;
-use crate::TimeRange;
 use crate::encryption::pages::{ByteRun, PagedFile};
+use crate::{DecodeError, TimeRange};
 use std::borrow::Cow;
 use std::cell::RefCell;
 use std::ops::Range;

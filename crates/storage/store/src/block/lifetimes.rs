@@ -1,8 +1,7 @@
 //! When each column of a block has its first and its last sample.
 
 use super::{Block, CachedBytes, GROUP_COLUMNS};
-use crate::DecodeError;
-use crate::TimeRange;
+use crate::{DecodeError, TimeRange};
 
 #[derive(Debug)]
 pub(crate) enum ColumnLifetimes {

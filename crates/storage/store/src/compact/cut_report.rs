@@ -1,10 +1,9 @@
 //! Tells operators and queries of the [cuts](super::size_cuts) that the size cap has made into a retention.
 
 use super::level::STEPS_MS;
-use crate::Note;
 use crate::notices::RetentionCut;
 use crate::state::StoreState;
-use crate::{Store, TimeRange};
+use crate::{Note, Store, TimeRange};
 use strobe_wire::sync::lock;
 use strobe_wire::utc::rfc3339;
 

@@ -72,14 +72,4 @@ pub(super) fn horizon_after(shared: &StoreState, start_ms: i64) -> i64 {
 /// Minutes are restored only while this part of the size cap is unused. That is more than the cap removes at once.
 const HEADROOM_SHARE: u64 = 8;
 
-impl crate::Store {
-    /// Returns whether some raw samples stand in for minute rollups that were never made.
-    #[must_use]
-    pub fn lacks_minutes(&self) -> bool {
-        let horizon = self.shared.horizon();
-        let stands_in = |segment: &std::sync::Arc<crate::segment::Segment>| {
-            segment.step_ms == 0 && segment.origin == 0 && segment.first_ms < horizon.minutes_ms
-        };
-        horizon.raw_ms < horizon.minutes_ms && self.shared.segments().iter().any(stands_in)
-    }
-}
+impl crate::Store {}

@@ -5,7 +5,6 @@
 
 use super::bucket::ROLLUP_FIELDS;
 use super::level::step_end;
-use crate::DecodeError;
 use crate::block::encode::{BlockContent, LEVEL_SEALED, encode_spanning};
 use crate::block::{Block, GROUP_COLUMNS, RowTable, Sample, TimedColumn};
 use crate::deletion::{DeletedTimes, DeletionList};
@@ -13,7 +12,7 @@ use crate::segment::SegmentWriter;
 use crate::segment::sample_times::SampleTimes;
 use crate::segment::stored_block::StoredBlock;
 use crate::state::StoreState;
-use crate::{StoreError, TimeRange};
+use crate::{DecodeError, StoreError, TimeRange};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use strobe_wire::schema::{ColumnKind, Labels, STALE, Schema};

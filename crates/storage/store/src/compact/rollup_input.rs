@@ -5,12 +5,11 @@ use super::counted_samples::CountedSamples;
 use super::coverage::FrameCoverage;
 use super::level::RollupLevel;
 use super::rollup_rows::RollupRows;
-use crate::DecodeError;
-use crate::TimeRange;
 use crate::block::{Block, ColumnGroup, GROUP_COLUMNS, RowTable, Sample};
 use crate::segment::sample_times::{SampleTimes, latest_in_step};
 use crate::segment::stored_block::StoredBlock;
 use crate::write::section::is_remote_schema;
+use crate::{DecodeError, TimeRange};
 use std::collections::BTreeMap;
 use strobe_wire::schema::{STALE, Schema};
 

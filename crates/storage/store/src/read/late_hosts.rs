@@ -5,11 +5,10 @@
 
 use super::finder::SeriesFinder;
 use super::matching::CompiledMatcher;
-use crate::Note;
 use crate::continuity::{AwaitedHost, AwaitedHostsClock, LateHosts};
 use crate::write::head::{SeriesSource, SourceState};
 use crate::write::stale_markers::LOOKBACK_MS;
-use crate::{LabelMatcher, Store, StoreError, TimeRange};
+use crate::{LabelMatcher, Note, Store, StoreError, TimeRange};
 use std::sync::Arc;
 use strobe_wire::ids::HostId;
 use strobe_wire::sync::lock;

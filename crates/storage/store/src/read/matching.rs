@@ -84,8 +84,7 @@ impl CompiledMatcher {
     }
 
     /// Returns the value if this matcher is `name="value"` with a value that is not empty.
-    #[must_use]
-    pub fn required_value(&self, name: &str) -> Option<&str> {
+    pub(crate) fn required_value(&self, name: &str) -> Option<&str> {
         match &self.predicate {
             LabelPredicate::Equal(value) if self.name == name && !value.is_empty() => Some(value),
             _ => None,

@@ -108,7 +108,7 @@ impl Store {
     }
 
     /// Selects just enough local series to contain every name or value of the answer.
-    pub fn select_showing(
+    pub(crate) fn select_showing(
         &self,
         question: &LabelQuestion,
         matchers: &[LabelMatcher],

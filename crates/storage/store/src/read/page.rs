@@ -3,7 +3,6 @@
 //! A page has about [`PAGE_BYTES`] at most, and its [`PageCursor`] says where the next one starts. No state
 //! is kept between requests. [`super::page_format`] describes the bytes.
 
-use super::levels::Resolution;
 use super::names::LabelQuestion;
 use super::page_format::{PageCursor, PeerPage, VERSION, put_text};
 use super::rollup_scan::RollupSeries;
@@ -44,7 +43,7 @@ pub struct PageRequest {
 pub enum PageDepth {
     /// Only its labels.
     Names,
-    /// Its samples. The query's window in ms, if it has one, lets the answer propose rollups instead.
+    /// Its samples. With `Some(1)`, the page also says from when they are complete.
     Samples(Option<i64>),
     /// Its rollup rows of this step, in ms.
     Rolled(i64),
@@ -102,20 +101,10 @@ impl Store {
         is_abandoned: &dyn Fn() -> bool,
     ) -> Result<Vec<u8>, StoreError> {
         let mut page = PeerPage { store: self.redis_store_id(), ..PeerPage::default() };
-        let version = request.version.min(VERSION);
-
         // If raw samples do not reach back far enough, the requester has to ask again for rollups.
-        if let PageDepth::Samples(Some(window_ms)) = request.depth {
-            match self.resolution_for(request.range, window_ms) {
-                Resolution::Rolled { step_ms } => {
-                    page.coarser_ms = Some(step_ms);
-                    return Ok(page.write(version, 0, &[]));
-                }
-                Resolution::RawFrom { from_ms } => {
-                    page.notes.raw_from_ms = Some(after_row(from_ms))
-                }
-                Resolution::Raw => {}
-            }
+        if matches!(request.depth, PageDepth::Samples(Some(_))) {
+            let from_ms = self.levels_from(request.range, None).raw_ms;
+            page.notes.raw_from_ms = (request.range.start_ms < from_ms).then(|| after_row(from_ms));
         }
 
         // The requester reads hours for the time before.

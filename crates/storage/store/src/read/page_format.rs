@@ -1,7 +1,7 @@
 //! The bytes of a page, which carries part of a selection from one broker to another.
 //!
 //! ```text
-//! page:   version, store id in Redis 8, step that would answer instead varint, notes, next,
+//! page:   version, store id in Redis 8, 0 (unused), notes, next,
 //!         zstd(sources)
 //! source: id 16, labels, sections varint, (schema: length varint, bytes; block: length varint, bytes)…
 //! ```
@@ -13,10 +13,9 @@
 //! Each note is a text: the JSON of a `SentNote`, or in version 3 a sentence (`released_notes`).
 
 use super::released_notes;
-use crate::DecodeError;
 use crate::block::codec::{ByteCursor, put_varint};
 use crate::segment::schema_codec::take_schema;
-use crate::{Note, TimeRange};
+use crate::{DecodeError, Note, TimeRange};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use strobe_wire::limits::MESSAGE_BYTES_MAX;
@@ -38,8 +37,6 @@ pub struct PageCursor {
 /// A decoded page.
 #[derive(Debug, Default)]
 pub(crate) struct PeerPage {
-    /// Set if only rollups of this step reach back far enough. The page is otherwise empty then.
-    pub(crate) coarser_ms: Option<i64>,
     /// The sender's store id in Redis. `None` without Redis.
     pub(crate) store: Option<u64>,
     pub(crate) notes: PageNotes,
@@ -80,7 +77,7 @@ impl PeerPage {
         let mut out = vec![version];
         out.extend(self.store.unwrap_or(0).to_le_bytes());
 
-        put_varint(&mut out, self.coarser_ms.map_or(0, i64::unsigned_abs));
+        put_varint(&mut out, 0);
         let notes =
             if version < VERSION { released_notes::write(&self.notes) } else { self.notes.write() };
         put_varint(&mut out, notes.len() as u64);
@@ -109,7 +106,7 @@ impl PeerPage {
 
         // Zero and the empty text stand for absent fields.
         let store = Some(u64::from_le_bytes(cursor.array()?)).filter(|store| *store != 0);
-        let coarser_ms = i64::try_from(cursor.varint()?).ok().filter(|step| *step != 0);
+        let _unused = cursor.varint()?;
         let mut notes = Vec::new();
         for _ in 0..cursor.varint()? {
             notes.push(take_text(&mut cursor)?);
@@ -134,7 +131,7 @@ impl PeerPage {
         for _ in 0..count {
             sources.push(take_source(&mut cursor)?);
         }
-        Ok(Self { coarser_ms, store, notes, next, sources })
+        Ok(Self { store, notes, next, sources })
     }
 }
 
@@ -161,7 +158,7 @@ impl PageNotes {
                 SentNote::RawFrom(from_ms) => notes.raw_from_ms = Some(from_ms),
                 SentNote::MinutesFrom(from_ms) => notes.minutes_from_ms = Some(from_ms),
                 SentNote::RetentionCut { removed, largest } => {
-                    notes.others.push(Note::RetentionCut { removed, largest })
+                    notes.others.push(Note::RetentionCut { removed, largest });
                 }
                 SentNote::RestoreGap(span) => notes.others.push(Note::RestoreGap(span)),
                 SentNote::LateSamples => notes.others.push(Note::LateSamples),

@@ -5,14 +5,13 @@
 //! was in flight when one of them died, counts once. The same holds for rollups ([`super::rollup_merge`]).
 
 use super::page_format::{PageCursor, PeerPage};
-use crate::DecodeError;
 use crate::block::{Block, BlockData};
 use crate::compact::bucket::ROLLUP_FIELDS;
 use crate::compact::horizon::RetentionHorizon;
 use crate::write::head::{SeriesSource, SourceOrigin};
 use crate::write::section::{HeadSection, YoungBlock};
 use crate::write::spill::BlockBytes;
-use crate::{ScanLimits, StoreError, TimeRange};
+use crate::{DecodeError, ScanLimits, StoreError, TimeRange};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -38,8 +37,6 @@ pub struct PeerParts {
 pub struct PageSummary {
     /// Where the next page starts; `None` after the last.
     pub next: Option<PageCursor>,
-    /// The peer asks to be queried for rollups of this step instead.
-    pub coarser_ms: Option<i64>,
     /// Warnings about missing data.
     pub notes: Vec<crate::Note>,
 }
@@ -85,7 +82,7 @@ impl PeerParts {
         }
 
         // Only a peer's last page shows that it has sent everything.
-        if page.next.is_none() && page.coarser_ms.is_none() {
+        if page.next.is_none() {
             self.answered.lock().unwrap_or_else(PoisonError::into_inner).extend(page.store);
         }
 
@@ -94,7 +91,7 @@ impl PeerParts {
             raw_ms: page.notes.raw_from_ms.unwrap_or(i64::MIN),
             minutes_ms: page.notes.minutes_from_ms.unwrap_or(i64::MIN),
         });
-        Ok(PageSummary { next: page.next, coarser_ms: page.coarser_ms, notes: page.notes.others })
+        Ok(PageSummary { next: page.next, notes: page.notes.others })
     }
 
     /// Returns how many bytes have arrived.

@@ -3,8 +3,10 @@
 //! Queries count a repeated sample once, but it takes room until its day is merged. Near the size cap, a backfill that
 //! is sent again would displace the very history that it repeats.
 
-use crate::{LabelMatcher, MatchOp, RemoteSeries, SampleBatch, ScanBuffers, ScanLimits};
-use crate::{Store, StoreError, TimeRange};
+use crate::{
+    LabelMatcher, MatchOp, RemoteSeries, SampleBatch, ScanBuffers, ScanLimits, Store, StoreError,
+    TimeRange,
+};
 use std::collections::HashSet;
 
 impl Store {

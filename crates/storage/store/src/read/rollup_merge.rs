@@ -14,8 +14,6 @@
 //! marked, and queries that use it warn.
 
 use super::rollup_rows::RowsByTime;
-use crate::DecodeError;
-use crate::TimeRange;
 use crate::block::{Block, DecodedGroup, GROUP_COLUMNS};
 use crate::compact::bucket::{
     COUNT, LAST, ROLLUP_FIELDS, RollupBucket, SUM, decode_plain_tag, decode_step,
@@ -23,6 +21,7 @@ use crate::compact::bucket::{
 use crate::compact::level::step_end;
 use crate::segment::sample_times::column_in_trailer;
 use crate::segment::step_times::StepTimes;
+use crate::{DecodeError, TimeRange};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -12,7 +12,6 @@ use super::scan::{LazyBlock, has_left_head};
 use super::scan_buffers::ScanBuffers;
 use super::segment_view::{SegmentSlice, SegmentView};
 use super::selected_part::SelectedPart;
-use crate::DecodeError;
 use crate::block::{Block, BlockData, GROUP_COLUMNS};
 use crate::compact::bucket::{ROLLUP_FIELDS, RollupBucket, encode_plain_tag, encode_step};
 use crate::compact::level::{HOURS, MINUTES, MergedWindows, RollupLevel, step_end};
@@ -20,12 +19,12 @@ use crate::redis::RedisListing;
 use crate::segment::evicted::prefetch;
 use crate::segment::{FooterEntry, OpenSegment};
 use crate::write::head::{SeriesSource, SourceOrigin};
-use crate::{Store, StoreError, TimeRange};
+use crate::{DecodeError, Store, StoreError, TimeRange};
 use std::collections::BTreeMap;
 
 /// The rollup rows of one series. Each covers the step that ends at its time.
 #[derive(Clone, Debug, Default)]
-pub struct RollupSeries {
+pub(crate) struct RollupSeries {
     /// Ends of steps, ms, ascending.
     pub times: Vec<i64>,
     /// Each step's smallest value; NaN if it has only a stale marker.
@@ -84,11 +83,9 @@ struct StoredColumn<'a> {
 }
 
 impl Store {
-    /// Calls `visit` with each series of `part` that has rows in `range`: its number and rows.
-    ///
-    /// # Errors
-    /// What `visit` returned, a limit, or bytes that could not be read.
-    pub fn scan_rolled(
+    /// Like [`Self::scan_rows`], with a column for each field.
+    #[cfg(test)]
+    pub(crate) fn scan_rolled(
         &self,
         part: &SelectedPart,
         range: TimeRange,
@@ -101,10 +98,10 @@ impl Store {
         })
     }
 
-    /// Like [`Self::scan_rolled`], with what is known of the times of the samples.
+    /// Calls `visit` with each series of `part` that has rows in `range`: its number and rows.
     ///
     /// # Errors
-    /// As [`Self::scan_rolled`].
+    /// What `visit` returned, a limit, or bytes that could not be read.
     #[expect(clippy::type_complexity, reason = "a visitor: read once, here")]
     pub fn scan_rows(
         &self,

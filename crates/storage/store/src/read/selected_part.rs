@@ -66,14 +66,6 @@ impl SelectedPart {
         location.map_or_else(Labels::default, labels)
     }
 
-    /// The labels of a series without those of its source.
-    pub fn own_labels(&self, series: usize) -> impl Iterator<Item = (String, String)> {
-        self.locations.get(series).into_iter().flat_map(|location| {
-            let name = (METRIC_NAME.to_owned(), location.name().metric().to_owned());
-            std::iter::once(name).chain(location.name().labels().cloned())
-        })
-    }
-
     /// Like [`Self::own_labels`], without copies. They override [`Self::source_pairs`].
     pub fn own_pairs(&self, series: usize) -> impl Iterator<Item = (&str, &str)> {
         let name = self.locations[series].name();
@@ -106,8 +98,7 @@ impl SelectedPart {
     }
 
     /// Returns whether `name` is the source's `job` or `instance`.
-    #[must_use]
-    pub fn is_owned(&self, name: &str) -> bool {
+    pub(crate) fn is_owned(&self, name: &str) -> bool {
         is_source_identity(name, &self.source_labels)
     }
 

@@ -2,11 +2,9 @@
 
 use super::listing::SourceListing;
 use super::visibility::{OtherReaders, RedisView, VisibleStores};
-use crate::Note;
-use crate::TimeRange;
 use crate::read::snapshot::StoreSnapshot;
-use std::collections::BTreeMap;
-use std::collections::{BTreeSet, VecDeque};
+use crate::{Note, TimeRange};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 

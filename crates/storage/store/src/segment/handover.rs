@@ -28,8 +28,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
-use strobe_journal::disk;
-use strobe_journal::free_bytes;
+use strobe_journal::{disk, free_bytes};
 
 /// Identifies a segment across brokers.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]

@@ -3,6 +3,7 @@
 use super::totals::{
     ClockedStore, DAY_MS, HOUR_MS, PlannedQuery, SampleTotal, metric_matcher, scrapes,
 };
+use crate::read::rollup_scan::RollupSeries;
 use crate::test_fixtures::{ALL, HOST, LIMITS, Place, T0, dump, files, write_row};
 use crate::*;
 use std::cell::Cell;

@@ -81,16 +81,17 @@ impl ClockedStore {
 pub(super) struct PlannedQuery {
     store: Store,
     range: TimeRange,
-    resolution: Resolution,
+    /// `None` for raw samples.
+    step_ms: Option<i64>,
     parts: Vec<SelectedPart>,
 }
 
 impl PlannedQuery {
     pub(super) fn new(store: &Store, start_ms: i64) -> Self {
         let range = TimeRange::new(start_ms, T0 + 1_000 * DAY_MS);
-        let resolution = store.resolution(start_ms, DAY_MS);
+        let step_ms = finest_complete_step_ms(store, start_ms);
         let parts = store.select(&[metric_matcher()], range, &LIMITS).unwrap();
-        Self { store: store.clone(), range, resolution, parts }
+        Self { store: store.clone(), range, step_ms, parts }
     }
 
     pub(super) fn run(&self) -> SampleTotal {
@@ -98,8 +99,8 @@ impl PlannedQuery {
         let mut total = SampleTotal::default();
         let buffers = &mut ScanBuffers::new(&LIMITS);
         for part in &self.parts {
-            let scanned = match self.resolution {
-                Resolution::Rolled { step_ms } => {
+            let scanned = match self.step_ms {
+                Some(step_ms) => {
                     store.scan_rolled(part, *range, step_ms, buffers, &mut |_, rows| {
                         total.count += rows.count.iter().sum::<f64>();
                         total.sum += rows.sum.iter().sum::<f64>();
@@ -115,6 +116,23 @@ impl PlannedQuery {
             scanned.unwrap();
         }
         total
+    }
+}
+
+/// Where no level is complete, it returns the one that reaches furthest back.
+fn finest_complete_step_ms(store: &Store, start_ms: i64) -> Option<i64> {
+    use crate::compact::level::{HOURS, MINUTES};
+
+    let from = store.levels_from(TimeRange::new(start_ms, i64::MAX), None);
+    let has_minutes = store.rolled_ms(MINUTES) != i64::MIN
+        && from.minutes_ms <= from.raw_ms.saturating_add(HOUR_MS);
+    let has_hours = store.rolled_ms(HOURS) != i64::MIN && from.minutes_ms != i64::MIN;
+    if from.raw_ms <= start_ms {
+        None
+    } else if has_minutes && (from.minutes_ms <= start_ms || !has_hours) {
+        Some(60_000)
+    } else {
+        has_hours.then_some(HOUR_MS)
     }
 }
 

@@ -12,15 +12,12 @@ use super::losses;
 use super::pack::RecordUnpacker;
 use super::record::{SamplesRecord, WalRecord};
 use super::series_records::DefinedSeries;
-use crate::TimeRange;
-use crate::compact::replaced;
-use crate::compact::{coverage_file, expired_cuts};
+use crate::compact::{coverage_file, expired_cuts, replaced};
 use crate::directory::{
     SEGMENTS_DIR, SegmentFile, newest_wal_number, number_in_name, remove_unfinished, segment_files,
 };
 use crate::encryption::is_missing_key;
-use crate::labels::SeriesName;
-use crate::labels::remote_id;
+use crate::labels::{SeriesName, remote_id};
 use crate::names::SampleBatch;
 use crate::segment::{Segment, SegmentWithFooter};
 use crate::state::{StoreState, measure_head};
@@ -29,7 +26,7 @@ use crate::write::head::SeriesSource;
 use crate::write::name_memory;
 use crate::write::seal::SealJob;
 use crate::write::source_placement::{has_room_for_source, shared_labels, shared_source_id};
-use crate::{DurableFrames, RecoveryReport, StoreError, wal};
+use crate::{DurableFrames, RecoveryReport, StoreError, TimeRange, wal};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, PoisonError};
 use strobe_journal::{JournalDamage, JournalPosition};

@@ -18,14 +18,13 @@
 
 use super::frame_records::AppendRecord;
 use super::record::{DEFINITIONS, NUMBERED_SAMPLES};
-use crate::DecodeError;
-use crate::StoreError;
 use crate::block::codec::{ByteCursor, put_varint};
 use crate::block::{unzigzag, zigzag};
 use crate::labels::METRIC_NAME;
 use crate::names::{
     InternedLabel, NameInterner, RemoteSource, SampleBatch, SeriesHandle, SeriesKey,
 };
+use crate::{DecodeError, StoreError};
 use std::cell::RefCell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -327,7 +326,7 @@ fn take_bytes<'b>(cursor: &mut ByteCursor<'b>) -> Result<&'b [u8], DecodeError> 
 }
 
 fn take_text<'b>(cursor: &mut ByteCursor<'b>) -> Result<&'b str, DecodeError> {
-    Ok(std::str::from_utf8(take_bytes(cursor)?).map_err(|_| DecodeError::Malformed(MALFORMED))?)
+    std::str::from_utf8(take_bytes(cursor)?).map_err(|_| DecodeError::Malformed(MALFORMED))
 }
 
 pub(crate) fn compress(body: &[u8]) -> Vec<u8> {

@@ -2,8 +2,7 @@
 //! across a restart.
 
 use super::head::SeriesSource;
-use crate::labels::full_labels;
-use crate::labels::remote_id;
+use crate::labels::{full_labels, remote_id};
 use crate::{Store, TimeRange};
 use std::ops::ControlFlow;
 use std::sync::Arc;

@@ -2,12 +2,12 @@
 
 use super::apply::PendingWrite;
 use super::source_placement::{has_room_for_source, is_in_shared_source, shared_labels};
-use crate::Store;
-use crate::labels::{INSTANCE, METRIC_NAME, full_labels, remote_id};
-use crate::labels::{RemoteIdentity, SeriesName, split_remote};
+use crate::labels::{
+    INSTANCE, METRIC_NAME, RemoteIdentity, SeriesName, full_labels, remote_id, split_remote,
+};
 use crate::names::{SampleBatch, SeriesHandle};
 use crate::wal::series_records::LoggedSeries;
-use crate::{Durability, EndedSeries, StoreError, StoreWriter, wal};
+use crate::{Durability, EndedSeries, Store, StoreError, StoreWriter, wal};
 use strobe_wire::ids::HostId;
 use strobe_wire::schema::{Labels, STALE};
 use strobe_wire::sync::lock;

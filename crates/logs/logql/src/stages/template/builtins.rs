@@ -6,8 +6,7 @@ use super::values::{print_value, text_value};
 use gotmpl::{Template, Value};
 use std::cmp::Ordering;
 use std::sync::OnceLock;
-use strobe_go_template::RenderError;
-use strobe_go_template::calendar;
+use strobe_go_template::{RenderError, calendar};
 
 /// Returns `None` if no such function takes these arguments.
 pub(super) fn call(

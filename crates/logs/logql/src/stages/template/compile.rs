@@ -34,7 +34,7 @@ impl LineTemplate {
             TemplateError::Parse { message, .. } | TemplateError::Lex { message, .. } => message,
             other => other.to_string(),
         });
-        let parsed = parsed.map_err(|why| PipelineError::Template(why.to_string()))?;
+        let parsed = parsed.map_err(PipelineError::Template)?;
         if !parsed.definitions.is_empty() {
             return Err(PipelineError::Template(NO_DEFINITIONS.to_owned()));
         }

@@ -3,10 +3,9 @@
 use super::values::{print_value, text_value};
 use gotmpl::Value;
 use jiff::tz::TimeZone;
-use strobe_go_template::RenderError;
-use strobe_go_template::calendar;
 use strobe_go_template::go_time::{GoTime, ZERO_TIME_MS, call_duration};
 use strobe_go_template::time_parser::parse_time_in;
+use strobe_go_template::{RenderError, calendar};
 
 /// Returns `None` if no such function takes these arguments.
 pub(super) fn call(name: &str, arguments: &[Value]) -> Result<Option<Value>, RenderError> {

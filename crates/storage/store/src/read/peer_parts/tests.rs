@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::read::page::{PageDepth, PageRequest};
+use crate::read::rollup_scan::RollupSeries;
 use crate::tests::{HOST, Place, T0, dump, expected, write, write_one};
 use crate::*;
 use proptest::prelude::*;
@@ -35,7 +36,7 @@ fn together(
             pages += 1;
             let page = other.page_within(&wanted, bytes_max, &|| false).unwrap();
             let said = elsewhere.take(&page).unwrap();
-            assert_eq!((said.notes, said.coarser_ms), (Vec::new(), None));
+            assert_eq!(said.notes, []);
             let Some(next) = said.next else { break };
             wanted.next = Some(next);
         }
@@ -225,7 +226,7 @@ fn a_page_that_does_not_check_is_refused() {
     let place = Place::new("elsewhere-broken");
     let (store, mut writer, _) = place.open();
     write(&mut writer, HOST, 0..100);
-    let depth = PageDepth::Samples(Some(60_000));
+    let depth = PageDepth::Samples(Some(1));
     let wanted = PageRequest {
         matchers: vec![],
         range: ALL,
