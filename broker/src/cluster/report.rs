@@ -25,6 +25,7 @@ pub struct ClusterProgress {
     pub messages_dropped: u64,
 }
 
+/// The control plane, as one broker sees it.
 #[derive(Debug, Serialize, serde::Deserialize, JsonSchema)]
 pub struct ClusterStatus {
     #[serde(flatten)]
@@ -32,6 +33,7 @@ pub struct ClusterStatus {
     pub members: Vec<MemberStatus>,
 }
 
+/// One broker of the cluster.
 #[derive(Debug, Serialize, serde::Deserialize, JsonSchema)]
 pub struct MemberStatus {
     pub id: u64,

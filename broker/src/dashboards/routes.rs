@@ -90,6 +90,7 @@ struct DashboardRestore {
     base_version: u64,
 }
 
+/// The stored and the provisioned dashboards.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct DashboardList {
     pub dashboards: Vec<DashboardSummary>,
@@ -99,6 +100,7 @@ pub struct DashboardList {
     pub can_edit: bool,
 }
 
+/// A dashboard, without its JSON.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct DashboardSummary {
     pub uid: String,
@@ -130,6 +132,7 @@ struct DashboardHistory {
     versions: Vec<DashboardVersion>,
 }
 
+/// The version of a dashboard that was just saved.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct SavedDashboard {
     pub uid: String,

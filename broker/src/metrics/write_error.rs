@@ -2,6 +2,7 @@
 
 use strobe_store::StoreError;
 
+/// Why samples were not stored.
 #[derive(Debug, thiserror::Error)]
 pub enum WriteError {
     #[error(transparent)]

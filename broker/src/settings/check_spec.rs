@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::str::FromStr;
-use strobe_discovery::check::{CheckError, HealthCheck};
+use strobe_discovery::check::{CheckSyntaxError, HealthCheck};
 use strobe_rules::duration::format_ms;
 use strobe_wire::schema::is_label_name;
 use strobe_wire::settings::duration_within;
@@ -63,7 +63,7 @@ pub(crate) enum ProbeKind {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SpecError {
     #[error("{0}, or else https:PORT/PATH, tls:PORT, icmp or a URL that begins with https://")]
-    Basic(#[from] CheckError),
+    Basic(#[from] CheckSyntaxError),
     #[error("invalid check: it has more than {SPEC_BYTES_MAX} characters")]
     TooLong,
     #[error("invalid check: the port must be 1 to 65535; a URL begins with https://")]

@@ -50,16 +50,16 @@ pub enum HealthCheck {
     "invalid check {text:?}: {why}; expected tcp:PORT, http:PORT/PATH, dns:PORT/NAME, quic:PORT or \
      script:NAME"
 )]
-pub struct CheckError {
+pub struct CheckSyntaxError {
     text: String,
     why: &'static str,
 }
 
 impl FromStr for HealthCheck {
-    type Err = CheckError;
+    type Err = CheckSyntaxError;
 
-    fn from_str(text: &str) -> Result<Self, CheckError> {
-        let refuse = |why| CheckError { text: text.to_owned(), why };
+    fn from_str(text: &str) -> Result<Self, CheckSyntaxError> {
+        let refuse = |why| CheckSyntaxError { text: text.to_owned(), why };
         let (kind, rest) = text.split_once(':').ok_or_else(|| refuse("the colon is missing"))?;
         let port = |text: &str| match text.parse::<u16>() {
             Ok(port) if 0 < port => Ok(port),

@@ -93,7 +93,7 @@ fn pages_are_what_they_were() {
     let OpenedStore { store, writer: _writer, .. } =
         OpenedStore::open(config(folder.path()), T0).expect("it opens");
     let (other, _dir) = empty();
-    for version in 1..=3 {
+    for version in 3..=4 {
         let wanted = PageRequest {
             matchers: vec![matcher()],
             range: ALL,

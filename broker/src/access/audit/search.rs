@@ -42,6 +42,7 @@ pub(crate) struct MergedAuditPage {
     pub(crate) warnings: Vec<String>,
 }
 
+/// An entry of the audit log, with the broker that recorded it.
 #[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct ListedAuditEntry {
     pub broker: u64,

@@ -37,6 +37,7 @@ pub(crate) struct AuditQuery {
     format: Option<String>,
 }
 
+/// One page of the audit log.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AuditListing {
     pub entries: Vec<ListedAuditEntry>,

@@ -25,6 +25,7 @@ pub(crate) struct UserCertificateOrder {
     lifetime: Option<String>,
 }
 
+/// A client certificate that was issued for a user.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct UserCertificate {
     /// In PEM.

@@ -27,11 +27,13 @@ pub(crate) struct NewKey {
     lifetime: Option<String>,
 }
 
+/// All API keys, without their secrets.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct KeyList {
     pub keys: Vec<ListedKey>,
 }
 
+/// A new API key, with its secret.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CreatedKey {
     pub key: Option<ListedKey>,
@@ -39,6 +41,7 @@ pub struct CreatedKey {
     pub secret: String,
 }
 
+/// An API key, without its secret.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ListedKey {
     #[serde(flatten)]

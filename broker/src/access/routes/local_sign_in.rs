@@ -10,6 +10,7 @@ use crate::system::threads::lock;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+/// A link that signs in the operator of this machine.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LocalLink {
     /// What follows the dashboard's URL in the link.

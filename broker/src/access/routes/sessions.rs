@@ -31,11 +31,13 @@ pub(crate) struct SessionsToEnd {
     user: Option<String>,
 }
 
+/// The sessions that are active.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct SessionList {
     pub sessions: Vec<ListedSession>,
 }
 
+/// A session of a signed-in user.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ListedSession {
     pub id: String,

@@ -46,6 +46,7 @@ pub(crate) struct SignedInUser {
     only: Option<String>,
 }
 
+/// The token with which the first user is created.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct SetupToken {
     pub token: String,

@@ -38,11 +38,13 @@ pub(crate) struct UserEdit {
     disabled: Option<String>,
 }
 
+/// All users that can sign in or are disabled.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct UserList {
     pub users: Vec<ListedUser>,
 }
 
+/// A user after a change.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ChangedUser {
     /// Missing after a removal.
@@ -50,6 +52,7 @@ pub struct ChangedUser {
     pub user: Option<ListedUser>,
 }
 
+/// A user, without the password.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ListedUser {
     #[serde(flatten)]

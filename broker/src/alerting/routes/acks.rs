@@ -25,6 +25,7 @@ pub(crate) struct NewAck {
     remind: Option<String>,
 }
 
+/// How many alerts were acknowledged.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AckCount {
     pub acknowledged: usize,
@@ -33,6 +34,7 @@ pub struct AckCount {
     pub warning: Option<String>,
 }
 
+/// How many acknowledgements were withdrawn.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct UnackCount {
     pub unacknowledged: usize,

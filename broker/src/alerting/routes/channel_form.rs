@@ -37,6 +37,7 @@ pub(crate) struct NewChannel {
     replace: bool,
 }
 
+/// A channel that was just added or replaced.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct SavedChannel {
     pub name: String,
@@ -60,6 +61,7 @@ struct ChannelDescription {
     filter: Vec<String>,
 }
 
+/// The channels and routes, in Alertmanager's format.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ExportedChannels {
     /// An alertmanager.yml. It has secrets only for the operator's socket.

@@ -29,6 +29,7 @@ pub(crate) struct ChannelName {
     channel: String,
 }
 
+/// The channels that notifications are sent to.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ChannelList {
     pub has_routing: bool,
@@ -43,6 +44,7 @@ pub struct ChannelList {
     pub channels: Vec<ListedChannel>,
 }
 
+/// One way in which a receiver is notified.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ListedChannel {
     pub id: String,
@@ -60,6 +62,7 @@ pub struct ListedChannel {
     pub last: Option<ListedDelivery>,
 }
 
+/// One page of the attempts to deliver notifications.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct DeliveryLog {
     pub total: usize,
@@ -81,17 +84,20 @@ pub struct ListedDelivery {
     pub may_be_repeat: bool,
 }
 
+/// What became of a test notification.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ChannelTestResult {
     pub answer: String,
     pub status: DeliveryStatus,
 }
 
+/// All of the on-call rotas.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct OnCallList {
     pub rotas: Vec<ListedRota>,
 }
 
+/// An on-call rota and its present turn.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ListedRota {
     pub name: String,

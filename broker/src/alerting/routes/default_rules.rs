@@ -12,12 +12,14 @@ use std::collections::BTreeSet;
 use strobe_rules::default_rules::{RuleAdjustment, RuleGuide, SAFEGUARDS, default_rule_names};
 use strobe_rules::yaml::suggestion;
 
+/// The rules that Strobe ships with.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct DefaultRuleList {
     pub can_change: bool,
     pub rules: Vec<ListedDefaultRule>,
 }
 
+/// A default rule, with its adjustments.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ListedDefaultRule {
     pub name: Cow<'static, str>,
@@ -32,6 +34,7 @@ pub struct ListedDefaultRule {
     pub threshold: Option<ListedThreshold>,
 }
 
+/// The threshold of a default rule, which can be adjusted.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ListedThreshold {
     pub label: Cow<'static, str>,

@@ -25,6 +25,7 @@ pub(crate) struct AlertHistoryQuery {
     page: PageParams,
 }
 
+/// One page of the changes of alerts' states.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AlertHistory {
     pub total: usize,

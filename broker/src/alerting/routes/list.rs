@@ -47,6 +47,7 @@ pub struct AlertPage {
     pub groups: Vec<AlertPageGroup>,
 }
 
+/// The alerts that share the value of one label.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AlertPageGroup {
     /// The value of the label that the alerts are grouped by.

@@ -5,6 +5,7 @@ use serde::Serialize;
 use strobe_rules::default_rules::{RuleAdjustments, RuleGuide};
 use strobe_rules::labels::LabelSet;
 
+/// What a rule means, for those who get its alert.
 #[derive(Debug, Default, Serialize, serde::Deserialize, JsonSchema)]
 pub struct RuleExplanation {
     /// When a default rule fires, in a sentence.

@@ -20,6 +20,7 @@ pub(crate) struct RuleFileName {
     name: String,
 }
 
+/// A rule from the form, as the text of a rule file.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CompiledRule {
     pub yaml: String,
@@ -31,6 +32,7 @@ pub struct CompiledRule {
     pub warnings: Vec<String>,
 }
 
+/// The text of a rule file.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RuleFileText {
     pub name: String,

@@ -59,12 +59,14 @@ pub(crate) struct SilenceId {
     id: String,
 }
 
+/// One page of the silences.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct SilenceList {
     pub total: usize,
     pub silences: Vec<ListedSilence>,
 }
 
+/// A silence and its present state.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ListedSilence {
     pub id: String,
@@ -84,6 +86,7 @@ pub struct ListedSilence {
     pub covers_exporters: bool,
 }
 
+/// A silence that was just created or changed.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct SavedSilence {
     #[serde(flatten)]

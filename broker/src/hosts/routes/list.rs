@@ -23,7 +23,7 @@ use strobe_cluster::kinds::targets::TargetRecord;
 use strobe_promql::LabelScope;
 use strobe_wire::health::HostFreshness;
 
-/// A machine. Which properties it has depends on whether it is known from its agent, as a target, or both.
+/// A machine of the fleet. Which properties it has depends on whether it is known from its agent, as a target, or both.
 #[derive(Debug, Default, Serialize, serde::Deserialize, JsonSchema)]
 pub struct ListedMachine {
     /// The host id; missing without an agent.
@@ -75,12 +75,14 @@ pub struct TargetDetails {
     pub link: String,
 }
 
+/// A check of a machine, and its result.
 #[derive(Debug, Serialize, serde::Deserialize, JsonSchema)]
 pub struct CheckStatus {
     pub check: String,
     pub state: CheckState,
 }
 
+/// Whether a check of a machine passes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, serde::Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum CheckState {

@@ -45,7 +45,7 @@ pub(super) struct ProxyLogin {
 /// A setting holds no usable proxy. The value is left out, as it may have a password.
 #[derive(Debug, thiserror::Error)]
 #[error("{0} is not the URL of an http://, https:// or socks5:// proxy")]
-pub(crate) struct ProxyError(&'static str);
+pub(crate) struct ProxySettingError(&'static str);
 
 impl ProxyRules {
     /// Reads `HTTP_PROXY`, `HTTPS_PROXY` and `NO_PROXY`.
@@ -60,7 +60,7 @@ impl ProxyRules {
     }
 
     /// Returns the proxy for `target`, if it has one.
-    pub(crate) fn proxy_for(&self, target: &Uri) -> Result<Option<ProxyServer>, ProxyError> {
+    pub(crate) fn proxy_for(&self, target: &Uri) -> Result<Option<ProxyServer>, ProxySettingError> {
         let setting = if is_https(target) { &self.https } else { &self.http };
         let is_listed = |list: &str| is_exempt(list, bare_host(target), port_of(target));
         if setting.url.is_empty() || self.no_proxy.as_deref().is_some_and(is_listed) {
@@ -68,7 +68,7 @@ impl ProxyRules {
         }
 
         // Going around a proxy that is misspelt would hide the mistake.
-        ProxyServer::parse(&setting.url).map(Some).ok_or(ProxyError(setting.name))
+        ProxyServer::parse(&setting.url).map(Some).ok_or(ProxySettingError(setting.name))
     }
 
     fn from_variables(variable: impl Fn(&str) -> Option<String>) -> Self {

@@ -80,6 +80,7 @@ pub struct RolloutStatus {
     pub hosts: Vec<HostRollout>,
 }
 
+/// A version of the fleet configuration that was just published.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PublishedVersion {
     pub number: u64,
@@ -87,6 +88,7 @@ pub struct PublishedVersion {
     pub canary: Option<String>,
 }
 
+/// Which version of the fleet configuration a broker runs.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct BrokerRollout {
     pub id: u64,
@@ -98,6 +100,7 @@ pub struct BrokerRollout {
     pub locked: String,
 }
 
+/// Which version of the fleet configuration a host runs.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct HostRollout {
     pub id: String,
@@ -106,6 +109,7 @@ pub struct HostRollout {
     pub configuration: Option<HostConfigStatus>,
 }
 
+/// A setting and the value that is in force.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RunningSetting {
     pub key: Cow<'static, str>,

@@ -24,6 +24,7 @@ pub enum BrokerOverview {
     Single(SingleBrokerOverview),
 }
 
+/// The health of a cluster and of each member.
 #[derive(Debug, Serialize, serde::Deserialize, JsonSchema)]
 pub struct ClusterOverview {
     #[serde(flatten)]
@@ -35,6 +36,7 @@ pub struct ClusterOverview {
     pub findings: Vec<ListedFinding>,
 }
 
+/// A member, with what it reports of itself.
 #[derive(Debug, Serialize, serde::Deserialize, JsonSchema)]
 pub struct MemberOverview {
     #[serde(flatten)]
@@ -61,6 +63,7 @@ pub struct SingleBrokerOverview {
     pub findings: Vec<ListedFinding>,
 }
 
+/// A broker that is in no cluster.
 #[derive(Debug, Serialize, serde::Deserialize, JsonSchema)]
 pub struct SingleMember {
     pub id: (),

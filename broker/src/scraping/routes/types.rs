@@ -22,6 +22,7 @@ pub(crate) struct TargetFilter {
     pub(crate) limit: Option<usize>,
 }
 
+/// The scrape targets that match a filter.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ScrapeTargetList")]
 pub struct TargetList {
@@ -38,6 +39,7 @@ pub struct TargetList {
     pub notes: BTreeSet<String>,
 }
 
+/// How many targets of a job are in each state.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ScrapePoolCounts")]
 pub struct ListedPool {
@@ -49,6 +51,7 @@ pub struct ListedPool {
     pub incomplete: usize,
 }
 
+/// A scrape target and its last scrape.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ScrapeTarget")]
 pub struct ListedTarget {
@@ -75,6 +78,7 @@ pub struct ListedTarget {
     pub agent: Option<String>,
 }
 
+/// Whether the last scrape of a target succeeded.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, JsonSchema,
 )]
@@ -88,6 +92,7 @@ pub enum TargetState {
     Dropped,
 }
 
+/// A relabeling rule, and the labels that it left.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RelabelStep {
     pub rule: String,

@@ -1286,6 +1286,9 @@ export interface AttentionCounts {
    */
   unknown: number;
 }
+/**
+ * The alerts that share the value of one label.
+ */
 export interface AlertPageGroup {
   alerts: FiringAlert[];
   counts: AttentionCounts;
@@ -1403,6 +1406,9 @@ export interface RuleChart {
   topic: string;
   unit: "percent" | "bytes" | "bytes/s" | "seconds" | "days" | "celsius" | "per-second" | "count" | "state";
 }
+/**
+ * How many alerts were acknowledged.
+ */
 export interface AckCount {
   acknowledged: number;
   /**
@@ -1410,6 +1416,9 @@ export interface AckCount {
    */
   warning?: string | null;
 }
+/**
+ * One page of the changes of alerts' states.
+ */
 export interface AlertHistory {
   entries: AlertHistoryEntry[];
   total: number;
@@ -1516,6 +1525,9 @@ export interface HostAlertCounts {
   severity: string;
   total: number;
 }
+/**
+ * How many acknowledgements were withdrawn.
+ */
 export interface UnackCount {
   unacknowledged: number;
   /**
@@ -1590,6 +1602,9 @@ export interface AuditVerification {
   broken: string[];
   entries: number;
 }
+/**
+ * One page of the audit log.
+ */
 export interface AuditListing {
   entries: ListedAuditEntry[];
   /**
@@ -1599,7 +1614,7 @@ export interface AuditListing {
   warnings: string[];
 }
 /**
- * An entry of the audit log, including the fields that only some entries have.
+ * An entry of the audit log, with the broker that recorded it.
  */
 export interface ListedAuditEntry {
   after?: unknown;
@@ -1809,6 +1824,9 @@ export interface SeriesChange {
   similar_count: number;
   values: (number | null)[];
 }
+/**
+ * The channels that notifications are sent to.
+ */
 export interface ChannelList {
   can_change: boolean;
   channels: ListedChannel[];
@@ -1826,6 +1844,9 @@ export interface ChannelList {
    */
   why_not_sending?: string | null;
 }
+/**
+ * One way in which a receiver is notified.
+ */
 export interface ListedChannel {
   destination: string;
   fallback: string | null;
@@ -1888,6 +1909,9 @@ export interface NewChannel {
     [k: string]: string;
   };
 }
+/**
+ * A channel that was just added or replaced.
+ */
 export interface SavedChannel {
   name: string;
   /**
@@ -1913,12 +1937,18 @@ export interface ChannelDescription {
     [k: string]: string;
   };
 }
+/**
+ * The channels and routes, in Alertmanager's format.
+ */
 export interface ExportedChannels {
   /**
    * An alertmanager.yml. It has secrets only for the operator's socket.
    */
   yaml: string;
 }
+/**
+ * One page of the attempts to deliver notifications.
+ */
 export interface DeliveryLog {
   entries: ListedDelivery[];
   total: number;
@@ -1926,6 +1956,9 @@ export interface DeliveryLog {
 export interface ReceiverName {
   name: string;
 }
+/**
+ * What became of a test notification.
+ */
 export interface ChannelTestResult {
   answer: string;
   /**
@@ -2010,7 +2043,7 @@ export interface ListedJob {
   running_since_ms: number | null;
 }
 /**
- * The control plane's state, as one broker sees it.
+ * The health of a cluster and of each member.
  */
 export interface ClusterOverview {
   applied: number;
@@ -2052,7 +2085,7 @@ export interface ListedFinding {
   why: string;
 }
 /**
- * When a broker's data was last saved elsewhere.
+ * A member, with what it reports of itself.
  */
 export interface MemberOverview {
   address: string;
@@ -2061,11 +2094,11 @@ export interface MemberOverview {
    */
   backup_ms: number | null;
   /**
-   * `null` if the member did not answer, or runs an older version.
+   * `null` if the member did not answer.
    */
   copy: CopyStatus | null;
   /**
-   * `null` if it did not answer, or runs an older version.
+   * `null` if it did not answer.
    */
   disk: DiskUse | null;
   down: boolean;
@@ -2188,7 +2221,7 @@ export interface RawSampleReach {
    */
   has_expired: boolean;
   /**
-   * Where those rollups begin; `null` with a Redis, and from an older version.
+   * Where those rollups begin; `null` with a Redis.
    */
   rollups_from_ms: number | null;
 }
@@ -2326,7 +2359,7 @@ export interface SingleBrokerOverview {
   now_ms: number;
 }
 /**
- * When a broker's data was last saved elsewhere.
+ * A broker that is in no cluster.
  */
 export interface SingleMember {
   address: string;
@@ -2335,7 +2368,7 @@ export interface SingleMember {
    */
   backup_ms: number | null;
   /**
-   * `null` if it did not answer, or runs an older version.
+   * `null` if it did not answer.
    */
   disk: DiskUse | null;
   hosts: HostSummary;
@@ -2351,6 +2384,9 @@ export interface SingleMember {
   snapshot_ms: number | null;
   vitals: BrokerVitals;
 }
+/**
+ * The stored and the provisioned dashboards.
+ */
 export interface DashboardList {
   /**
    * Whether the requester may create dashboards.
@@ -2362,6 +2398,9 @@ export interface DashboardList {
    */
   errors: string[];
 }
+/**
+ * A dashboard, without its JSON.
+ */
 export interface DashboardSummary {
   folder: string;
   is_provisioned: boolean;
@@ -2378,6 +2417,9 @@ export interface DashboardUid {
    */
   uid: string;
 }
+/**
+ * The version of a dashboard that was just saved.
+ */
 export interface SavedDashboard {
   uid: string;
   version: number;
@@ -2517,7 +2559,7 @@ export interface ChartHistory {
   }[];
 }
 /**
- * A machine. Which properties it has depends on whether it is known from its agent, as a target, or both.
+ * A machine of the fleet. Which properties it has depends on whether it is known from its agent, as a target, or both.
  */
 export interface ListedMachine {
   address?: string;
@@ -2529,44 +2571,7 @@ export interface ListedMachine {
   /**
    * `null` if the host has not connected since the broker started.
    */
-  configuration?:
-    | (
-        | {
-            lags: boolean;
-            /**
-             * Keys that its own file has locked.
-             */
-            locked: string;
-            /**
-             * Whether its agent supports the fleet's configuration at all.
-             */
-            managed: boolean;
-            /**
-             * Whether the version has run well for long enough.
-             */
-            proven: boolean;
-            /**
-             * The version that it refused or rolled back; 0 if none.
-             */
-            refused: number;
-            /**
-             * The version; 0 is its own configuration.
-             */
-            version: number;
-            /**
-             * The version that it should run.
-             */
-            wanted: number | null;
-            /**
-             * The reason for that refusal.
-             */
-            why: string;
-          }
-        | {
-            managed: false;
-          }
-      )
-    | null;
+  configuration?: HostConfigStatus | null;
   events?: HostEvent[];
   first_seen_ms?: number | null;
   group?: string;
@@ -2600,9 +2605,49 @@ export interface ListedMachine {
   tags?: string[];
   version?: string;
 }
+/**
+ * A check of a machine, and its result.
+ */
 export interface CheckStatus {
   check: string;
+  /**
+   * Whether a check of a machine passes.
+   */
   state: "up" | "failing" | "down";
+}
+/**
+ * Which version of the fleet's configuration a host runs.
+ */
+export interface HostConfigStatus {
+  lags: boolean;
+  /**
+   * Keys that its own file has locked.
+   */
+  locked: string;
+  /**
+   * Always `true`.
+   */
+  managed: boolean;
+  /**
+   * Whether the version has run well for long enough.
+   */
+  proven: boolean;
+  /**
+   * The version that it refused or rolled back; 0 if none.
+   */
+  refused: number;
+  /**
+   * The version; 0 is its own configuration.
+   */
+  version: number;
+  /**
+   * The version that it should run.
+   */
+  wanted: number | null;
+  /**
+   * The reason for that refusal.
+   */
+  why: string;
 }
 /**
  * Something that has happened to a host.
@@ -2621,11 +2666,14 @@ export interface HostEvent {
    */
   text: string;
 }
+/**
+ * All API keys, without their secrets.
+ */
 export interface KeyList {
   keys: ListedKey[];
 }
 /**
- * The stored properties of a key.
+ * An API key, without its secret.
  */
 export interface ListedKey {
   created_by: string;
@@ -2646,6 +2694,9 @@ export interface ListedKey {
    */
   used_ms: number | null;
 }
+/**
+ * A new API key, with its secret.
+ */
 export interface CreatedKey {
   key: ListedKey | null;
   /**
@@ -2942,9 +2993,15 @@ export interface LogTopValue {
    */
   value: string;
 }
+/**
+ * All of the on-call rotas.
+ */
 export interface OnCallList {
   rotas: ListedRota[];
 }
+/**
+ * An on-call rota and its present turn.
+ */
 export interface ListedRota {
   name: string;
   next: string | null;
@@ -2987,6 +3044,9 @@ export interface ListedRuleGroup {
   name: string;
   rules: ListedRule[];
 }
+/**
+ * What a rule means, for those who get its alert.
+ */
 export interface ListedRule {
   annotations: LabelSet;
   chart: RuleChart | null;
@@ -3035,6 +3095,9 @@ export interface DefaultRuleChange {
   reset?: boolean;
   threshold?: number | null;
 }
+/**
+ * A default rule, with its adjustments.
+ */
 export interface ListedDefaultRule {
   except_hosts: string[];
   is_enabled: boolean;
@@ -3051,6 +3114,9 @@ export interface ListedDefaultRule {
   severity: string;
   threshold: ListedThreshold | null;
 }
+/**
+ * The threshold of a default rule, which can be adjusted.
+ */
 export interface ListedThreshold {
   default: number;
   label: string;
@@ -3067,6 +3133,9 @@ export interface RuleDraft {
   rule?: unknown;
   yaml?: string | null;
 }
+/**
+ * A rule from the form, as the text of a rule file.
+ */
 export interface CompiledRule {
   chart_expression: string;
   expression: string;
@@ -3078,6 +3147,9 @@ export interface CompiledRule {
   warnings: string[];
   yaml: string;
 }
+/**
+ * The rules that Strobe ships with.
+ */
 export interface DefaultRuleList {
   can_change: boolean;
   rules: ListedDefaultRule[];
@@ -3088,6 +3160,9 @@ export interface RuleFileName {
    */
   name: string;
 }
+/**
+ * The text of a rule file.
+ */
 export interface RuleFileText {
   editable: boolean;
   name: string;
@@ -3267,9 +3342,15 @@ export interface SeriesDeletionStatus {
    */
   waits_for: number[];
 }
+/**
+ * The sessions that are active.
+ */
 export interface SessionList {
   sessions: ListedSession[];
 }
+/**
+ * A session of a signed-in user.
+ */
 export interface ListedSession {
   address: string;
   expires_ms: number;
@@ -3283,10 +3364,16 @@ export interface ListedSession {
   user: string;
   user_agent: string;
 }
+/**
+ * One page of the silences.
+ */
 export interface SilenceList {
   silences: ListedSilence[];
   total: number;
 }
+/**
+ * A silence and its present state.
+ */
 export interface ListedSilence {
   /**
    * How many alerts it mutes.
@@ -3309,6 +3396,9 @@ export interface ListedSilence {
   state: "active" | "pending" | "expired";
   zone: string | null;
 }
+/**
+ * A silence that was just created or changed.
+ */
 export interface SavedSilence {
   /**
    * How many alerts it mutes.
@@ -3408,6 +3498,9 @@ export interface NamedSpace {
   bytes: number;
   name: string;
 }
+/**
+ * The scrape targets that match a filter.
+ */
 export interface ScrapeTargetList {
   /**
    * Whether any broker has a prometheus.yml.
@@ -3433,6 +3526,9 @@ export interface ScrapeTargetList {
    */
   targets: ScrapeTarget[];
 }
+/**
+ * How many targets of a job are in each state.
+ */
 export interface ScrapePoolCounts {
   down: number;
   dropped: number;
@@ -3443,6 +3539,9 @@ export interface ScrapePoolCounts {
   unknown: number;
   up: number;
 }
+/**
+ * A scrape target and its last scrape.
+ */
 export interface ScrapeTarget {
   /**
    * The host whose agent scrapes it instead.
@@ -3464,6 +3563,9 @@ export interface ScrapeTarget {
   pool: string;
   samples: number;
   scraped_ms: number | null;
+  /**
+   * Whether the last scrape of a target succeeded.
+   */
   state: "down" | "unknown" | "up" | "dropped";
   steps: RelabelStep[];
   timeout_ms: number;
@@ -3476,6 +3578,9 @@ export interface ScrapeTarget {
    */
   warning: string | null;
 }
+/**
+ * A relabeling rule, and the labels that it left.
+ */
 export interface RelabelStep {
   is_kept: boolean;
   labels: LabelSet;
@@ -3500,11 +3605,14 @@ export interface ListedToken {
    */
   state: string;
 }
+/**
+ * All users that can sign in or are disabled.
+ */
 export interface UserList {
   users: ListedUser[];
 }
 /**
- * The stored properties of a user.
+ * A user, without the password.
  */
 export interface ListedUser {
   created_by: string;
@@ -3529,12 +3637,18 @@ export interface ListedUser {
    */
   source: "local" | "sso";
 }
+/**
+ * A user after a change.
+ */
 export interface ChangedUser {
   /**
    * Missing after a removal.
    */
   user?: ListedUser | null;
 }
+/**
+ * A client certificate that was issued for a user.
+ */
 export interface UserCertificate {
   /**
    * In PEM.
