@@ -5,7 +5,7 @@
 
 use criterion::{Criterion, criterion_group, criterion_main};
 use std::hint::black_box;
-use strobe_broker::api::{ApiOutcome, handle};
+use strobe_broker::api::handle;
 use strobe_promql::{Deadline, QueryEngine, QueryLimits, parse};
 use strobe_store::{OpenedStore, RemoteSeries, StoreConfig, StoreWriter};
 use strobe_wire::message::ApiRequest;
@@ -69,11 +69,7 @@ fn kernels(criterion: &mut Criterion) {
             bench.iter(|| {
                 let limits = QueryLimits::usual();
                 let never = Deadline::never();
-                let ApiOutcome::Response(answer) =
-                    handle(&engine, &limits, black_box(&request), T0, never)
-                else {
-                    panic!("a query is no write");
-                };
+                let answer = handle(&engine, &limits, black_box(&request), T0, never);
                 assert_eq!(answer.status, 200);
                 answer.body.len()
             });

@@ -7,7 +7,6 @@ pub use strobe_store::fuzz::{
 };
 
 use crate::api;
-use crate::http::response::ApiOutcome;
 use std::sync::LazyLock;
 use strobe_promql::{Deadline, QueryEngine, QueryLimits};
 use strobe_store::{OpenedStore, RemoteSeries, StoreConfig, TimeRange};
@@ -41,14 +40,11 @@ pub fn promql(kind: u8, text: &str) {
     };
 
     // Any error is a valid answer. Only a panic, an impossible status or broken JSON is a finding.
-    if let ApiOutcome::Response(response) =
-        api::handle(engine, &LIMITS, &request, T0_MS, Deadline::never())
-    {
-        assert!((200..600).contains(&response.status), "{}", response.status);
-        if response.content_type == "application/json" {
-            let read = serde_json::from_slice::<serde_json::Value>(&response.body);
-            assert!(read.is_ok(), "{read:?}");
-        }
+    let response = api::handle(engine, &LIMITS, &request, T0_MS, Deadline::never());
+    assert!((200..600).contains(&response.status), "{}", response.status);
+    if response.content_type == "application/json" {
+        let read = serde_json::from_slice::<serde_json::Value>(&response.body);
+        assert!(read.is_ok(), "{read:?}");
     }
 }
 

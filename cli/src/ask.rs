@@ -193,6 +193,14 @@ fn send(to: &BrokerTarget, request: ApiRequest) -> Result<String, CliError> {
 }
 
 fn body_or_error(to: &BrokerTarget, answer: &ApiResponse) -> Result<String, RequestError> {
+    // No route of the API answers so, but a proxy's sign-in or error page does.
+    if let (Some(url), "text/html") = (&to.url, answer.content_type.as_str()) {
+        let status = answer.status;
+        let message =
+            format!("{url} answered with a web page (status {status}), not as Strobe's API");
+        return Err(RequestError::Refused { status, message });
+    }
+
     let body = String::from_utf8_lossy(&answer.body).trim_end().to_owned();
     if matches!(answer.status, 200 | 204) {
         return Ok(body);
@@ -285,6 +293,25 @@ const NOT_OVER_HTTP: &str = "this command is not available over HTTP (--url): ru
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_web_page_in_place_of_an_answer_names_the_server() {
+        let to =
+            BrokerTarget { url: Some("http://proxy".to_owned()), ..BrokerTarget::of_dir(None) };
+        for status in [200, 502] {
+            let page = ApiResponse {
+                status,
+                content_type: "text/html".to_owned(),
+                body: b"<html>".to_vec(),
+            };
+            let why = body_or_error(&to, &page).unwrap_err().to_string();
+            assert!(
+                why.starts_with(&format!(
+                    "http://proxy answered with a web page (status {status})"
+                ))
+            );
+        }
+    }
 
     #[test]
     fn expressions_survive_the_query_string() {

@@ -124,6 +124,7 @@ fn score(
             continue;
         }
 
+        check_encoding(&row, columns).map_err(|why| ScoreFailure::Row(line, why.to_string()))?;
         if !std::mem::replace(&mut has_values, true) {
             let first = text(&row, columns.time);
             check_first(&first, order).map_err(|why| ScoreFailure::Row(line, why.to_string()))?;
@@ -161,6 +162,15 @@ fn is_title(row: &csv::ByteRecord) -> bool {
 fn text(row: &csv::ByteRecord, index: usize) -> String {
     row.get(index)
         .map_or_else(String::new, |field| String::from_utf8_lossy(field).trim().to_owned())
+}
+
+/// Zero bytes are a sign of UTF-16 without a byte order mark.
+fn check_encoding(row: &csv::ByteRecord, columns: ColumnChoice) -> Result<(), CliError> {
+    let mut fields = [columns.time, columns.value].into_iter().filter_map(|index| row.get(index));
+    if fields.any(|field| field.contains(&0) || std::str::from_utf8(field).is_err()) {
+        return Err(CliError::usage("the time or the value is not UTF-8: save the file as UTF-8"));
+    }
+    Ok(())
 }
 
 /// Returns the columns that a header names, or `None` if the row holds values.
@@ -236,6 +246,21 @@ mod tests {
         check("1,2\n2,many\n", "line 2: \"many\" is not a number");
         check("1\n", "line 1: the value column is missing");
         check("1,2\n3\n", "line 2");
+    }
+
+    #[test]
+    fn a_legacy_encoding_matters_only_in_the_time_and_the_value() {
+        let mut out = Vec::new();
+        assert!(score(&b"Zeit;Gr\xf6\xdfe;Ort\n1;2;K\xf6ln\n"[..], &mut out, false, None).is_ok());
+        assert_eq!(out, b"Zeit;Gr\xf6\xdfe;Ort;anomaly_score\n1;2;K\xf6ln;0.000000\n");
+
+        let unmarked = Vec::from_iter("t;v\n1;2\n".encode_utf16().flat_map(u16::to_le_bytes));
+        for saved in [&b"t;v\n1;1\xa0234,5\n"[..], &unmarked] {
+            let failure = score(saved, Vec::new(), false, None);
+            assert!(
+                matches!(failure, Err(ScoreFailure::Row(2, why)) if why.contains("is not UTF-8"))
+            );
+        }
     }
 
     /// A German, a Swiss and an American office save the same table.

@@ -306,7 +306,6 @@ mod tests {
             text.replace('\n', "\r").into_bytes(),
             format!("\u{feff}{}", text.replace('\n', "\r\n")).into_bytes(),
             utf16,
-            b"# HELP a Gr\xf6\xdfe\na{b=\"\xfc\"} 1\nc 2".to_vec(),
             b"# HELP a Gr\xf6\xdfe\ra{b=\"\xc3\xbc\"} 1\nc 2".to_vec(),
         ] {
             std::fs::write(&path, bytes).unwrap();
@@ -317,5 +316,8 @@ mod tests {
             let series: Vec<_> = samples(&bytes).flatten().map(|sample| sample.series).collect();
             assert_eq!(series, ["a{b=\"ü\"}", "c"]);
         }
+
+        let legacy = b"c 2\na{b=\"\xfc\"} 1\n";
+        assert_eq!(check(legacy).unwrap_err(), "line 2: the line is not UTF-8");
     }
 }

@@ -23,7 +23,7 @@ pub(crate) struct PlaneView {
     pub(crate) is_other_holder_up: bool,
 }
 
-/// A broker's answer to another that asks about alerting. An older version does not know the question.
+/// A broker's answer to another that asks about alerting.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(default)]
 pub(crate) struct PeerAlerting {

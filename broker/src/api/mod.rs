@@ -31,7 +31,6 @@ pub use crate::http::log_paths::{
 };
 pub use crate::http::query_paths::is_sample_query;
 pub use crate::http::requester::{Requester, RequesterRole};
-pub use crate::http::response::ApiOutcome;
 pub use crate::http::time::{moment, moment_ms};
 pub use crate::metrics::routes::bursts::PATH as BURSTS;
 pub use crate::metrics::routes::write::{WRITTEN_HEADERS, is_sample_push};

@@ -4,12 +4,10 @@
 use super::dispatch::{call_query, find_route, no_such_path};
 use crate::api::services::RouteHandler;
 use crate::http::requester::Requester;
-use crate::http::response::ApiOutcome;
 use crate::metrics::query_service::QueryContext;
 use crate::metrics::routes::store_handler::StoreHandler;
-use crate::metrics::routes::write;
 use strobe_promql::{Deadline, QueryEngine, QueryLimits};
-use strobe_wire::message::ApiRequest;
+use strobe_wire::message::{ApiRequest, ApiResponse};
 
 /// Answers one request of Prometheus's API. `now_ms` is the default evaluation time.
 #[must_use]
@@ -19,24 +17,21 @@ pub fn handle(
     request: &ApiRequest,
     now_ms: i64,
     deadline: Deadline<'_>,
-) -> ApiOutcome {
+) -> ApiResponse {
     let requester = Requester::anonymous();
     let route = match find_route(&request.method, &request.path, requester.role()) {
         Ok(route) => route,
-        Err(refusal) => return ApiOutcome::Response(refusal),
+        Err(refusal) => return refusal,
     };
 
     match route.handler {
         RouteHandler::Store(StoreHandler::Query(handler)) => {
             let query = QueryContext::new(engine, limits, now_ms, deadline);
-            ApiOutcome::Response(call_query(route, handler, &query, request, &requester))
+            call_query(route, handler, &query, request, &requester)
         }
-        RouteHandler::Store(StoreHandler::Write) => {
-            write::decode(engine.store(), request, &requester, now_ms)
-        }
-        // Without a broker there are no services.
-        RouteHandler::Service(_) | RouteHandler::Forwarded => {
-            ApiOutcome::Response(no_such_path(&request.path))
-        }
+        // Without a broker there are no services, and no writer.
+        RouteHandler::Store(StoreHandler::Write)
+        | RouteHandler::Service(_)
+        | RouteHandler::Forwarded => no_such_path(&request.path),
     }
 }

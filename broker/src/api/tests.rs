@@ -1,7 +1,6 @@
 //! The API over a small store: statuses, shapes, and both ways to send parameters.
 
 use super::*;
-use crate::metrics::remote_write;
 use std::sync::atomic::{AtomicU64, Ordering};
 use strobe_promql::{ClockReading, Deadline, QueryEngine, QueryLimits};
 use strobe_store::{OpenedStore, RemoteSeries, StoreConfig, StoreWriter, TimeRange};
@@ -36,14 +35,8 @@ fn ask(engine: &QueryEngine, method: &str, path: &str, params: &str) -> (u16, St
     } else {
         request.query = params.to_owned();
     }
-    match handle(engine, &QueryLimits::usual(), &request, NOW_MS, Deadline::never()) {
-        ApiOutcome::Response(response) => {
-            (response.status, String::from_utf8(response.body).unwrap())
-        }
-        ApiOutcome::Write(series) | ApiOutcome::WritePart(series, _) => {
-            (0, format!("{} series", series.len()))
-        }
-    }
+    let response = handle(engine, &QueryLimits::usual(), &request, NOW_MS, Deadline::never());
+    (response.status, String::from_utf8(response.body).unwrap())
 }
 
 #[test]
@@ -227,12 +220,8 @@ fn labels_of_any_number_of_series_are_told() {
     let ask = |limits: &QueryLimits, path: &str| {
         let (method, path) = ("GET".to_owned(), path.to_owned());
         let request = ApiRequest { method, path, ..ApiRequest::default() };
-        match handle(&engine, limits, &request, NOW_MS, Deadline::never()) {
-            ApiOutcome::Response(answer) => {
-                (answer.status, String::from_utf8(answer.body).unwrap())
-            }
-            ApiOutcome::Write(_) | ApiOutcome::WritePart(..) => panic!("a write"),
-        }
+        let answer = handle(&engine, limits, &request, NOW_MS, Deadline::never());
+        (answer.status, String::from_utf8(answer.body).unwrap())
     };
     let one = QueryLimits { series_max: 1, ..QueryLimits::usual() };
     for (path, wanted) in [
@@ -300,97 +289,6 @@ fn errors_have_prometheus_statuses() {
     std::fs::remove_dir_all(dir).unwrap();
 }
 
-/// What the API makes of a body sent by remote-write with these headers.
-fn write_remotely(
-    engine: &QueryEngine,
-    body: &[u8],
-    [content_type, encoding]: [&str; 2],
-) -> ApiOutcome {
-    let request = ApiRequest {
-        method: "POST".to_owned(),
-        path: "/api/v1/write".to_owned(),
-        content_type: content_type.to_owned(),
-        content_encoding: encoding.to_owned(),
-        body: body.to_vec(),
-        ..ApiRequest::default()
-    };
-    handle(engine, &QueryLimits::usual(), &request, NOW_MS, Deadline::never())
-}
-
-fn remote_series(labels: &[(&str, &str)], times: &[i64]) -> RemoteSeries {
-    RemoteSeries {
-        labels: Labels::of(labels),
-        samples: times.iter().map(|at_ms| (*at_ms, 2.0)).collect(),
-    }
-}
-
-/// A sample that is too old must not get a 204, and a series without a name must not cost the others.
-#[test]
-fn remote_write_stores_what_can_be_and_tells_of_the_rest() {
-    let (engine, _writer, dir) = open("write");
-    let right = ["application/x-protobuf", "snappy"];
-    let good = remote_series(&[("__name__", "x"), ("host.name", "a")], &[NOW_MS]);
-    let body = remote_write::encode(std::slice::from_ref(&good));
-    assert_eq!(write_remotely(&engine, &body, right), ApiOutcome::Write(vec![good.clone()]));
-
-    let partly = remote_series(&[("__name__", "x"), ("host.name", "a")], &[1, NOW_MS]);
-    let nameless = remote_series(&[("job", "y")], &[NOW_MS, NOW_MS + 1]);
-    let body = remote_write::encode(&[nameless.clone(), partly]);
-    let ApiOutcome::WritePart(series, response) = write_remotely(&engine, &body, right) else {
-        panic!("a part of it can be stored");
-    };
-    assert_eq!((series, response.status), (vec![good], 400));
-    let text = String::from_utf8(response.body).unwrap();
-    assert!(text.contains("rejected 3 of 4 samples and stored the rest"), "{text}");
-    assert!(text.contains("2 without __name__ (first: {job=\"y\"})"), "{text}");
-
-    let nothing = write_remotely(&engine, &remote_write::encode(&[nameless]), right);
-    assert!(matches!(nothing, ApiOutcome::Response(response) if response.status == 400));
-    let counts = engine.store().counts();
-    let of = |reason: remote_write::RefusalReason| counts.writes_refused[reason as usize];
-    assert_eq!(counts.samples_refused, 5);
-    assert_eq!(of(remote_write::RefusalReason::NoMetricName), 4);
-    assert_eq!(of(remote_write::RefusalReason::TooOld), 1);
-    std::fs::remove_dir_all(dir).unwrap();
-}
-
-#[test]
-fn samples_as_old_as_the_retention_are_taken() {
-    let (engine, _writer, dir) = open("write-old");
-    let keeps_ms = StoreConfig::at(dir.clone()).hour_retention_ms;
-    let series = remote_series(&[("__name__", "x")], &[NOW_MS - keeps_ms]);
-    let body = remote_write::encode(std::slice::from_ref(&series));
-    assert_eq!(write_remotely(&engine, &body, ["", ""]), ApiOutcome::Write(vec![series]));
-
-    let older = remote_series(&[("__name__", "x")], &[NOW_MS - keeps_ms - 1]);
-    let ApiOutcome::Response(response) =
-        write_remotely(&engine, &remote_write::encode(&[older]), ["", ""])
-    else {
-        panic!("nothing would keep it");
-    };
-    let text = String::from_utf8(response.body).unwrap();
-    assert!(text.contains("1 older than 730 days"), "{text}");
-    std::fs::remove_dir_all(dir).unwrap();
-}
-
-#[test]
-fn remote_write_of_another_kind_is_refused() {
-    let (engine, _writer, dir) = open("write-kinds");
-    let body = remote_write::encode(&[remote_series(&[("__name__", "x")], &[NOW_MS])]);
-    let status = |body: &[u8], headers| match write_remotely(&engine, body, headers) {
-        ApiOutcome::Response(response) => response.status,
-        ApiOutcome::Write(_) | ApiOutcome::WritePart(..) => 0,
-    };
-    assert_eq!(status(&body, ["", ""]), 0, "early senders said neither");
-    assert_eq!(status(&body, ["application/json", "snappy"]), 415);
-    assert_eq!(status(&body, ["application/x-protobuf", "zstd"]), 415);
-    let second = "application/x-protobuf;proto=io.prometheus.write.v2.Request";
-    assert_eq!(status(&body, [second, "snappy"]), 415);
-    assert_eq!(status(&body[..3], ["", "snappy"]), 400, "a torn body");
-    assert_eq!(crate::http::response::no_content().status, 204);
-    std::fs::remove_dir_all(dir).unwrap();
-}
-
 /// The deepest trees the bounds allow must fit a thread's 2 MiB stack, in every walk of them.
 #[test]
 fn deep_queries_do_not_overflow_the_stack() {
@@ -425,12 +323,8 @@ fn a_query_ends_with_its_time() {
             ..ApiRequest::default()
         };
         let deadline = Deadline::new(pulse, 50);
-        match handle(&engine, &QueryLimits::usual(), &request, NOW_MS, deadline) {
-            ApiOutcome::Response(answer) => {
-                (answer.status, String::from_utf8(answer.body).unwrap())
-            }
-            ApiOutcome::Write(_) | ApiOutcome::WritePart(..) => panic!("a write"),
-        }
+        let answer = handle(&engine, &QueryLimits::usual(), &request, NOW_MS, deadline);
+        (answer.status, String::from_utf8(answer.body).unwrap())
     };
     let many = "label_replace(vector(1),\"a\",\"1\",\"\",\"\")";
     let mut wide = format!("({many}+or+vector(1)+or+up)");
@@ -479,7 +373,6 @@ fn limits_are_named() {
             ..ApiRequest::default()
         };
         let answer = handle(&engine, limits, &request, NOW_MS, Deadline::never());
-        let ApiOutcome::Response(answer) = answer else { panic!("a write") };
         let body = String::from_utf8(answer.body).unwrap();
         assert!(answer.status != 200 && body.contains(wanted), "{wanted}: {body}");
     };

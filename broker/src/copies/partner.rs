@@ -174,7 +174,6 @@ impl<'a> PartnerKeeper<'a> {
         }
         self.asked_shortfall_at = Some(monotonic());
 
-        // An older version does not have the route.
         let shortfall = self.ask_bytes(holder, SHORTFALL_PATH, Vec::new()).unwrap_or(0);
         self.service.parts.store.note_copy_shortfall(shortfall);
     }

@@ -6,19 +6,8 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
 use strobe_promql::{MemoryShortage, QueryError, QueryLimits};
-use strobe_store::{RemoteSeries, StoreError};
+use strobe_store::StoreError;
 use strobe_wire::message::ApiResponse;
-
-/// What is left to do after a request has been handled.
-#[derive(Clone, PartialEq, Debug)]
-pub enum ApiOutcome {
-    /// Send this response.
-    Response(ApiResponse),
-    /// Write these samples, commit, and send what [`written`] makes of the result.
-    Write(Vec<RemoteSeries>),
-    /// A part of the request was refused. Write and commit the rest, and then send this response.
-    WritePart(Vec<RemoteSeries>, ApiResponse),
-}
 
 /// Why a request has failed.
 #[derive(Serialize, JsonSchema)]
@@ -37,7 +26,7 @@ enum ErrorStatus {
     Error,
 }
 
-/// Returns the response to [`ApiOutcome::Write`]: that the samples are durable, or why they are not.
+/// Returns the response to a write: that the samples are durable, or why they are not.
 pub(crate) fn written(result: Result<(), impl std::fmt::Display>) -> ApiResponse {
     match result {
         Ok(()) => no_content(),

@@ -17,15 +17,6 @@ pub use strobe_formats::remote_write::{RefusalReason, TimeBounds, WriteTally};
 /// The most bytes that a request may have once it is decompressed.
 pub(crate) const BODY_BYTES_MAX: usize = 32 << 20;
 
-/// What of a request can be stored, and what became of the rest.
-#[derive(Clone, PartialEq, Debug)]
-pub struct ReceivedWrite {
-    /// The series that are to be stored.
-    pub series: Vec<RemoteSeries>,
-    /// How many samples are kept, and how many are left out for which reason.
-    pub tally: WriteTally,
-}
-
 /// The series of a request, as far as its share of the memory goes.
 pub(super) struct DecodedSeries {
     pub(super) series: Vec<RemoteSeries>,
@@ -43,26 +34,6 @@ pub enum RemoteWriteError {
     /// A series is not allowed by the data model. Only [`decode`] refuses a whole request for that.
     #[error("remote-write: {0}")]
     Series(Box<WriteTally>),
-}
-
-/// Reads a request's body; what cannot be stored is left out and counted.
-///
-/// # Errors
-/// The body is no remote-write message. Nothing of it is kept.
-pub(crate) fn receive(body: &[u8], times: TimeBounds) -> Result<ReceivedWrite, RemoteWriteError> {
-    receive_into(body, times, DecodedSeries::new())
-}
-
-fn receive_into(
-    body: &[u8],
-    times: TimeBounds,
-    mut decoded: DecodedSeries,
-) -> Result<ReceivedWrite, RemoteWriteError> {
-    let mut tally = WriteTally::new(times);
-    format::visit_raw_series(&format::decompress(body, BODY_BYTES_MAX)?, |series| {
-        decoded.add(series, &mut tally).map(drop)
-    })?;
-    Ok(ReceivedWrite { series: decoded.series, tally })
 }
 
 impl DecodedSeries {
@@ -141,14 +112,17 @@ pub(super) fn partial_refusal(store: &Store, tally: &WriteTally) -> Option<ApiRe
 /// # Errors
 /// See [`RemoteWriteError`]; nothing of a bad request is kept.
 pub fn decode(body: &[u8]) -> Result<Vec<RemoteSeries>, RemoteWriteError> {
-    let received =
-        receive(body, TimeBounds { now_ms: 0, behind_max_ms: i64::MAX, ahead_max_ms: i64::MAX })?;
+    let times = TimeBounds { now_ms: 0, behind_max_ms: i64::MAX, ahead_max_ms: i64::MAX };
+    let (mut decoded, mut tally) = (DecodedSeries::new(), WriteTally::new(times));
+    format::visit_raw_series(&format::decompress(body, BODY_BYTES_MAX)?, |series| {
+        decoded.add(series, &mut tally).map(drop)
+    })?;
 
     let is_histogram = |(reason, _)| reason == RefusalReason::NativeHistogram;
-    if received.tally.refused().all(is_histogram) {
-        Ok(received.series)
+    if tally.refused().all(is_histogram) {
+        Ok(decoded.series)
     } else {
-        Err(RemoteWriteError::Series(Box::new(received.tally)))
+        Err(RemoteWriteError::Series(Box::new(tally)))
     }
 }
 
@@ -196,15 +170,14 @@ mod tests {
     #[test]
     fn a_request_is_decoded_only_as_far_as_its_memory_goes() {
         let body = encode(&vec![series(&[("__name__", "up")]); 100]);
-        let times = TimeBounds { now_ms: 0, behind_max_ms: 10, ahead_max_ms: 10 };
-        let ReceivedWrite { series, tally } = receive_into(
-            &body,
-            times,
-            DecodedSeries { used_bytes: 0, series: Vec::new(), room_bytes: Some(2_300) },
-        )
-        .unwrap();
+        let mut tally =
+            WriteTally::new(TimeBounds { now_ms: 0, behind_max_ms: 10, ahead_max_ms: 10 });
+        let mut decoded = DecodedSeries { room_bytes: Some(2_300), ..DecodedSeries::new() };
+        let message = format::decompress(&body, BODY_BYTES_MAX).unwrap();
+        format::visit_raw_series(&message, |series| decoded.add(series, &mut tally).map(drop))
+            .unwrap();
 
-        assert_eq!((series.len(), tally.accepted()), (10, 20));
+        assert_eq!((decoded.series.len(), tally.accepted()), (10, 20));
         assert_eq!(tally.refused().collect::<Vec<_>>(), [(RefusalReason::TooMuchAtOnce, 180)]);
     }
 

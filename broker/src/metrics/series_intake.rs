@@ -270,11 +270,7 @@ impl<'a> MessageReader<'a> {
 }
 
 /// Takes out the series that are not in `scope`, and counts their samples.
-pub(super) fn refuse_outside(
-    scope: &LabelScope,
-    series: &mut Vec<RemoteSeries>,
-    tally: &mut WriteTally,
-) {
+fn refuse_outside(scope: &LabelScope, series: &mut Vec<RemoteSeries>, tally: &mut WriteTally) {
     // Adding the missing labels instead would merge series that the sender holds apart.
     let is_outside = |one: &mut RemoteSeries| !scope.allows_writing(|name| one.labels.value(name));
     for RemoteSeries { labels, samples } in series.extract_if(.., is_outside) {

@@ -7,5 +7,6 @@ mod full_store;
 mod helper_threads;
 mod prometheus;
 mod redis;
+mod remote_write;
 mod session;
 mod small_disk;

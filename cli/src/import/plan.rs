@@ -11,13 +11,10 @@ use strobe_broker::api::moment;
 #[derive(Deserialize)]
 pub(super) struct BrokerRetention {
     raw_ms: i64,
-    /// An older broker does not send it.
-    #[serde(default)]
     raw_with_room_ms: i64,
     minutes_ms: i64,
     hours_ms: i64,
     bytes_max: u64,
-    #[serde(default)]
     pub(super) is_prometheus_3: bool,
 }
 

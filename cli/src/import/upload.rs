@@ -43,7 +43,7 @@ impl ImportConflicts {
         self.doubt = self.doubt.take().or(other.doubt);
     }
 
-    /// A broker of an earlier version, or a token that may only write, gives no answer. The import goes on without.
+    /// A token that may only write gets no answer. The import goes on without.
     fn find(client: &PollingClient<'_>, write: &ApiRequest) -> Self {
         let request =
             ApiRequest { path: "/api/strobe/v1/store/conflicts".to_owned(), ..write.clone() };

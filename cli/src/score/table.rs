@@ -13,14 +13,11 @@ pub(super) struct TableText<R> {
 /// Detects the delimiter from the first line, without waiting for more of a pipe.
 ///
 /// # Errors
-/// Reading fails, or the text cannot be decoded.
+/// Reading fails.
 pub(super) fn open<R: Read>(input: R) -> io::Result<TableText<R>> {
     let mut input = BufReader::new(text_stream::decode(input));
     let mut first = Vec::new();
     input.read_until(b'\n', &mut first)?;
-
-    // The header would otherwise only lack the wanted columns.
-    strobe_wire::text_file::decode(&first).map_err(io::Error::other)?;
 
     // Excel names the delimiter in a line `sep=;`, which is not part of the table.
     if let [b's', b'e', b'p', b'=', delimiter, b'\r' | b'\n', ..] = first[..] {

@@ -242,8 +242,8 @@ mod tests {
         let machines = MachineListing {
             configurations: vec![Some(HostConfigStatus {
                 running: Default::default(),
-                wanted: None,
-                lags: false,
+                wanted: Some(4),
+                lags: true,
             })],
             events: BTreeMap::new(),
             addresses: BTreeMap::new(),
@@ -271,7 +271,7 @@ mod tests {
             [("a", "fresh"), ("b", "retired"), ("c", "fresh"), ("d", "known"), ("", "enrolled")];
         assert_eq!(told, wanted);
         assert_eq!((&list[0]["group"], &list[0]["tags"][0]), (&json!("web"), &json!("eu")));
-        assert_eq!(list[0]["configuration"], json!({ "managed": false }));
+        assert_eq!(list[0]["configuration"]["wanted"], 4);
         assert_eq!(list[0]["id"], "00000000000000000000000000000001");
         let states: Vec<&Value> = (0..3).map(|at| &list[3]["checks"][at]["state"]).collect();
         assert_eq!(states, ["down", "failing", "up"]);

@@ -1,7 +1,6 @@
 //! The parameter `limit` on every route that takes it.
 
 use crate::api::handle;
-use crate::http::response::ApiOutcome;
 use serde_json::{Value, json};
 use strobe_promql::{Deadline, LabelScope, QueryEngine, QueryLimits};
 use strobe_store::{OpenedStore, RemoteSeries, StoreConfig};
@@ -16,8 +15,7 @@ fn ask(engine: &QueryEngine, route: &str, limit: &str) -> Value {
         query: format!("{query}&limit={limit}"),
         ..ApiRequest::default()
     };
-    let outcome = handle(engine, &QueryLimits::usual(), &request, NOW_MS, Deadline::never());
-    let ApiOutcome::Response(response) = outcome else { panic!("{route} is no write") };
+    let response = handle(engine, &QueryLimits::usual(), &request, NOW_MS, Deadline::never());
     serde_json::from_slice(&response.body).unwrap()
 }
 

@@ -4,13 +4,12 @@ use crate::http::call::{CallEffects, ServiceCall};
 use crate::http::error::ServiceError;
 use crate::http::pushed_body;
 use crate::http::requester::Requester;
-use crate::http::response::{self, ApiOutcome, text_with_status};
+use crate::http::response::{self, text_with_status};
 use crate::metrics::MetricServices;
 use crate::metrics::remote_write::{
-    BODY_BYTES_MAX, ReceivedWrite, RemoteWriteError, WriteTally, expanded_bytes_max,
-    partial_refusal, receive, time_bounds,
+    BODY_BYTES_MAX, RemoteWriteError, WriteTally, expanded_bytes_max, time_bounds,
 };
-use crate::metrics::series_intake::{WriteOrigin, refuse_outside};
+use crate::metrics::series_intake::WriteOrigin;
 use crate::metrics::series_limits::SeriesSender;
 use crate::metrics::series_owners::{ForwardedWrite, PEER_DELTAS_PATH, unpack};
 use crate::metrics::write_service::{WriteService, join_responses};
@@ -19,7 +18,6 @@ use crate::system::request_memory::{REQUEST_MEMORY, RequestMemory};
 use crate::system::threads::lock;
 use strobe_formats::remote_write::second_version::{self, TranslationError};
 use strobe_formats::remote_write::{check_media_type, decompress};
-use strobe_store::Store;
 use strobe_wire::message::{ApiRequest, ApiResponse, ResponseHeader};
 
 /// Stores a request's samples, each series on the broker that owns it.
@@ -192,34 +190,6 @@ pub(crate) fn pair_activity(
 ) -> Result<ApiResponse, ServiceError> {
     let pairs = call.services.writes.pairs.as_ref();
     Ok(response::serialized(&pairs.and_then(|pairs| pairs.activity(&call.request.body))))
-}
-
-/// Decodes a request for a caller that has no broker, and stores the samples itself.
-pub(crate) fn decode(
-    store: &Store,
-    request: &ApiRequest,
-    requester: &Requester,
-    now_ms: i64,
-) -> ApiOutcome {
-    let received = check_headers(request).and_then(|()| {
-        receive(&request.body, time_bounds(store, now_ms)).map_err(|why| why.response())
-    });
-    let ReceivedWrite { mut series, mut tally } = match received {
-        Ok(received) => received,
-        Err(refusal) => return ApiOutcome::Response(refusal),
-    };
-
-    refuse_outside(requester.scope(), &mut series, &mut tally);
-    match partial_refusal(store, &tally) {
-        None => ApiOutcome::Write(series),
-        Some(refusal) if series.is_empty() => ApiOutcome::Response(refusal),
-        Some(refusal) => ApiOutcome::WritePart(series, refusal),
-    }
-}
-
-fn check_headers(request: &ApiRequest) -> Result<(), ApiResponse> {
-    check_media_type(&request.content_type, &request.content_encoding)
-        .map_err(|why| text_with_status(415, &why.to_string()))
 }
 
 fn message_of(body: &[u8]) -> Result<Vec<u8>, ApiResponse> {

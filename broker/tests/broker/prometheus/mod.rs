@@ -11,7 +11,7 @@ use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode
 use serde_json::Value;
 use server::Prometheus;
 use std::fmt::Write as _;
-use strobe_broker::api::{ApiOutcome, handle};
+use strobe_broker::api::handle;
 use strobe_broker::remote_write;
 use strobe_promql::{Deadline, QueryEngine, QueryLimits};
 use strobe_store::{OpenedStore, RemoteSeries, StoreConfig, StoreWriter};
@@ -112,11 +112,7 @@ fn requests() -> Vec<ApiRequest> {
 }
 
 fn ask(engine: &QueryEngine, request: &ApiRequest) -> (u16, Value) {
-    let ApiOutcome::Response(response) =
-        handle(engine, &QueryLimits::usual(), request, data::END_MS, Deadline::never())
-    else {
-        panic!("{request:?} is no write");
-    };
+    let response = handle(engine, &QueryLimits::usual(), request, data::END_MS, Deadline::never());
     (response.status, serde_json::from_slice(&response.body).expect("we write JSON"))
 }
 

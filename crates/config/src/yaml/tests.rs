@@ -40,9 +40,10 @@ fn documents_give_trees_or_errors_with_their_place() {
 fn files_read_the_same_however_they_were_saved() {
     let windows = "\u{feff}a: |\r\n  é\r\n  b\r\n";
     let utf16: Vec<u8> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
-    for saved in [windows.as_bytes(), &utf16, b"a: |\n  \xe9\n  b\n"] {
+    for saved in [windows.as_bytes(), &utf16] {
         assert_eq!(read(saved), r#"{"a":"é\nb\n"}"#);
     }
+    assert_eq!(read(b"a: |\n  \xe9\n"), "f.yml: line 2 is not UTF-8: save the file as UTF-8");
 }
 
 #[test]

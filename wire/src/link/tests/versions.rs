@@ -11,10 +11,8 @@ fn an_agent_of_a_retired_protocol_is_told_that_it_is_too_old() {
         pair.client.tls.offer_only(Alpn::Agent, version);
         pair.connect(&DialMode::With(Alpn::Agent));
 
-        let last_event = std::iter::from_fn(|| pair.client.poll()).last();
-        let Some(LinkEvent::Closed { why, .. }) = last_event else { panic!("{last_event:?}") };
-        assert!(why.to_string().contains("too old for this broker"), "{why}");
-        assert_eq!(pair.server.poll(), None);
+        let why = pair.closed_at_client();
+        assert!(why.contains("too old for this broker"), "{why}");
     }
 }
 
@@ -26,9 +24,5 @@ fn a_broker_without_a_common_protocol_is_reported_as_too_old() {
     pair.server.endpoint.set_server_config(Some(old));
     pair.connect(&DialMode::With(Alpn::Agent));
 
-    let event = pair.client.poll();
-    assert!(
-        matches!(event, Some(LinkEvent::Closed { why: CloseReason::BrokerTooOld, .. })),
-        "{event:?}"
-    );
+    assert_eq!(pair.closed_at_client(), CloseReason::BrokerTooOld.to_string());
 }

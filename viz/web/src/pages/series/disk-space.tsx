@@ -23,8 +23,8 @@ interface SpaceTableProps {
   nameColumn: Column<NamedSpace>;
 }
 
-/** 403 is for an account that is limited to some labels, and 404 comes from an older broker. */
-const UNAVAILABLE_STATUSES = [403, 404];
+/** The answer to an account that is limited to some labels. */
+const FORBIDDEN = 403;
 
 export function DiskSpace({ limit, refreshes, metricLink }: DiskSpaceProps): VNode {
   const { data, error } = useQuery((signal) => loadSpace(Number(limit), signal), [limit, refreshes]);
@@ -93,7 +93,7 @@ async function loadSpace(limit: number, signal: AbortSignal): Promise<StoredSpac
   try {
     return await get("/api/strobe/v1/store/space", { limit }, signal);
   } catch (error) {
-    if (error instanceof ResponseError && UNAVAILABLE_STATUSES.includes(error.status)) return null;
+    if (error instanceof ResponseError && error.status === FORBIDDEN) return null;
     throw error;
   }
 }

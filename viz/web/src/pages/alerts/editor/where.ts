@@ -18,7 +18,7 @@ interface WhereDraft {
   where: string;
 }
 
-/** A map if that suffices, because older brokers accept only that. Otherwise a list of matchers. */
+/** A map if that suffices, since it is easier to read. Otherwise a list of matchers. */
 export function writtenWhere({ hosts, where }: WhereDraft, options: { hasHostAlias: boolean }): unknown {
   const ofHosts = commaList(hosts).map((value) => ({ name: HOST_LABEL, operator: "=", value }));
   const matchers = mergeAlternatives([...ofHosts, ...parseMatchers(where, options)]);
