@@ -73,6 +73,7 @@ impl ExpositionWriter {
     }
 
     /// Adds a series of unknown type.
+    #[cfg(any(test, feature = "inputs"))]
     pub(crate) fn add_series(&mut self, name: &str, labels: &Labels, value: f64) {
         self.put(name, labels, "untyped", value);
     }

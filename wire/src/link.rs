@@ -27,7 +27,7 @@
 //! **Bounds.** Connections per endpoint, streams per connection, and the windows of both are bounded. At a
 //! bound, a connection is refused, `open` returns `None`, or `send` takes 0 bytes. Flow control stops a
 //! peer while `recv` is not called. Refused connections are counted ([`LinkCounters`]). Above
-//! [`HANDSHAKES_BEFORE_RETRY`] concurrent handshakes, clients must prove their address first. Only a few
+//! `HANDSHAKES_BEFORE_RETRY` concurrent handshakes, clients must prove their address first. Only a few
 //! handshakes begin in each turn, and the others wait in a queue.
 
 mod accept;

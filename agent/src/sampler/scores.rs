@@ -8,7 +8,7 @@
 //! has fallen. Rates go by the boot clock, so a step of the wall clock changes none. When a section's
 //! columns change, those that stay keep their scorers; new ones start empty, and are quiet at first.
 //!
-//! The columns named in [`strobe_wire::score::HOT`] are scored with all evidence (504 B each,
+//! The columns named in `HOT` of [`strobe_wire::score`] are scored with all evidence (504 B each,
 //! [`HOT_MAX`] a section), the others in brief (64 B each), and [`UNSCORED`] are not scored.
 
 use super::layout::ColumnId;

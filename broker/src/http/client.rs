@@ -41,7 +41,7 @@ use ureq::config::ConfigBuilder;
 use ureq::http::Uri;
 use ureq::typestate::AgentScope;
 
-/// Like [`direct_http_agent`], but it keeps its connections open between requests.
+/// Returns an HTTP client that trusts `roots`, uses neither a proxy nor redirects, and keeps its connections open.
 #[must_use]
 pub fn pooling_http_agent(
     options: ConfigBuilder<AgentScope>,

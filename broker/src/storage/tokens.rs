@@ -76,7 +76,8 @@ impl TokenTable {
         self.entries.get(&hash).is_some_and(|entry| entry.used_ms == 0 && now_ms < entry.expires_ms)
     }
 
-    /// Like [`Self::redeem`], but the same claimant may repeat it until the token expires.
+    /// Uses a token up, though the same claimant may repeat that until the token expires. What it returns must be
+    /// on disk before anything is given for it.
     pub(crate) fn claim(
         &mut self,
         hash: TokenHash,

@@ -65,7 +65,7 @@ pub(crate) fn encode_question(id: u16, name: &str, kind: TYPE) -> Result<Vec<u8>
     encode(&packet, name)
 }
 
-/// Decodes the response to [`ask_srv`]. Records are sorted by priority.
+/// Decodes the response to a query for SRV records. Records are sorted by priority.
 ///
 /// # Errors
 /// The response is malformed, negative, truncated, or belongs to another query.

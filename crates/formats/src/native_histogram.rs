@@ -8,8 +8,10 @@
 //! A bucket has its own observations only, and no sample while it is empty. The samples of one time are one
 //! histogram. So storing needs no state, and a reader sees resets and changes of resolution as the sender made them.
 
+#[cfg_attr(not(feature = "log-push"), expect(dead_code, reason = "no agent decodes histograms"))]
 mod layout;
 
+#[cfg(feature = "log-push")]
 pub(crate) use layout::{BucketLayout, BucketSign, BucketSpan, CUSTOM_SCHEMA};
 
 use std::cmp::Ordering;

@@ -16,6 +16,7 @@ mod bound;
 mod line;
 mod series;
 
+#[cfg(feature = "log-push")]
 pub(crate) use bound::bound_text;
 pub use bound::{BoundLabel, normalized_bound};
 pub use line::{TextLine, TextMetadata, TextSample, exposition_lines, file_lines};

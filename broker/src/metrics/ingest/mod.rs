@@ -193,7 +193,7 @@ impl Ingest {
         self.count(result)
     }
 
-    /// Like [`Self::open_frame`], for a frame that another thread may have opened.
+    /// Counts a frame that any thread may have opened. A damaged one must close the session.
     pub(crate) fn count_opened(
         &mut self,
         opened: Result<SharedFrame, frame::FrameError>,

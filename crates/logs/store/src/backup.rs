@@ -27,10 +27,11 @@ pub struct BackupSummary {
 }
 
 impl LogSnapshot {
-    /// Like [`crate::LogStore::back_up`], for this snapshot's entries.
+    /// Copies its entries into a directory that is new or empty. Segments are hard links where possible.
+    /// A store that has never had a commit or a deletion creates nothing.
     ///
     /// # Errors
-    /// The same.
+    /// The directory is not empty, or an I/O operation failed. The caller removes the incomplete copy.
     pub fn back_up(&self, to: &Path) -> Result<BackupSummary, LogStoreError> {
         back_up(&self.shared, &self.view, to)
     }

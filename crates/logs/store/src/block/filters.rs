@@ -1,5 +1,5 @@
-//! The Bloom filters that rule out a block for a search: one of [`words`](super::words), one of long
-//! [`needles`](super::needles), such as ids, two of [`numbers`](super::numbers), and one of [`numbered_names`].
+//! The Bloom filters that rule out a block for a search: one of [`super::words`], one of long
+//! [`super::needles`], such as ids, two of [`super::numbers`], and one of [`numbered_names`].
 //!
 //! ```text
 //! 1 if the block has a letter that case folding maps to ASCII, else 0 | bits        or nothing: any text may be there

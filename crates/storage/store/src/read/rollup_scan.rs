@@ -131,7 +131,7 @@ impl Store {
         })
     }
 
-    /// Scans like [`Self::scan_rolled`], but keeps the rows apart and tagged, for another broker to merge.
+    /// Scans like [`Self::scan_rows`], but keeps the rows apart and tagged, for another broker to merge.
     pub(crate) fn scan_tagged(
         &self,
         part: &SelectedPart,

@@ -66,7 +66,7 @@ impl SelectedPart {
         location.map_or_else(Labels::default, labels)
     }
 
-    /// Like [`Self::own_labels`], without copies. They override [`Self::source_pairs`].
+    /// Returns a series' own labels, which override [`Self::source_pairs`].
     pub fn own_pairs(&self, series: usize) -> impl Iterator<Item = (&str, &str)> {
         let name = self.locations[series].name();
         let labels = name.labels().map(|(name, value)| (name.as_str(), value.as_str()));
