@@ -149,11 +149,17 @@ impl HttpMessage {
     }
 
     fn parse_head(&mut self, from: HttpSender, head: &[u8]) -> Result<HttpParseState, HttpError> {
-        let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
+        let mut headers = vec![httparse::EMPTY_HEADER; head.split(|byte| *byte == b'\n').count()];
         let parsed = match from {
             HttpSender::Server => {
+                // A home-made exporter with a sloppy header still has good samples.
                 let mut response = httparse::Response::new(&mut headers);
-                let parsed = response.parse(head);
+                let parsed = httparse::ParserConfig::default()
+                    .allow_multiple_spaces_in_response_status_delimiters(true)
+                    .allow_spaces_after_header_name_in_responses(true)
+                    .allow_obsolete_multiline_headers_in_responses(true)
+                    .ignore_invalid_headers_in_responses(true)
+                    .parse_response(&mut response, head);
                 self.status = response.code.unwrap_or(0);
                 parsed
             }
@@ -248,7 +254,6 @@ impl HttpMessage {
 }
 
 const HEAD_BYTES_MAX: usize = 16 << 10;
-const HEADERS_MAX: usize = 128;
 const CHUNK_LINE_BYTES_MAX: usize = 1 << 10;
 
 #[cfg(test)]
@@ -305,6 +310,15 @@ mod tests {
             HttpMessage::new(1).feed(HttpSender::Server, long.as_bytes()),
             Err(HttpError::MalformedHead)
         );
+    }
+
+    #[test]
+    fn a_sloppy_header_does_not_cost_the_body() {
+        let many = ["X: a"; 200].join("\r\n");
+        for header in ["X : a", "X Y: a", "X: a\r\n b: c", &many] {
+            let text = format!("HTTP/1.1 200 OK\r\n{header}\r\nContent-Length: 2\r\n\r\nabc");
+            assert_eq!(read(HttpSender::Server, &text), Ok((200, "ab".to_owned())), "{header}");
+        }
     }
 
     #[test]

@@ -91,8 +91,13 @@ fn parse_rfc3339(text: &str) -> Option<i64> {
         return None;
     }
 
+    // Prometheus takes a fraction of any length, and jiff at most nine digits.
+    let digits = rest.iter().skip(1).take_while(|byte| byte.is_ascii_digit()).count();
+    let (fraction, zone) = rest.split_at_checked(1 + digits)?;
+    let text = [civil, fraction.get(..10).unwrap_or(fraction), zone].concat();
+
     // Unlike a `Timestamp`, these reach to the end of the year 9999, which clients send for an open range.
-    let pieces = jiff::fmt::temporal::Pieces::parse(text).ok()?;
+    let pieces = jiff::fmt::temporal::Pieces::parse(&text).ok()?;
     let since_epoch =
         pieces.date().to_datetime(pieces.time()?).duration_since(date(1970, 1, 1).at(0, 0, 0, 0));
     let offset_ms = i64::from(pieces.to_numeric_offset()?.seconds()) * 1000;
@@ -119,7 +124,8 @@ mod tests {
         check("2024-13-01T12:30:59Z", None);
         check("2016-12-31T23:59:60Z", None);
         check("2024-02-29 12:30:59Z", None);
-        check("9999-12-31T23:59:59.999999999Z", Some(253_402_300_799_999));
+        check("9999-12-31T23:59:59.9999999999Z", Some(253_402_300_799_999));
+        check("1970-01-01T02:00:00.123456789012+02:00", Some(123));
         for bad in ["", "x", "NaN", "inf", "1e300", "2024-02-29", "ééééééééééééééé"]
         {
             check(bad, None);

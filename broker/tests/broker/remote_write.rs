@@ -5,7 +5,7 @@
 use crate::peer::wall_ms;
 use crate::session::series_of_x;
 use strobe_broker::config::KEYS;
-use strobe_broker::remote_write::encode;
+use strobe_broker::remote_write::{RefusalReason, encode};
 use strobe_broker::{Broker, BrokerConfig};
 use strobe_store::RemoteSeries;
 use strobe_test_support::TestDir;
@@ -53,6 +53,11 @@ fn what_can_be_stored_is_stored_and_the_rest_is_named() {
     assert!(text.contains("2 without __name__ (first: {job=\"y\"})"), "{text}");
     assert!(text.contains("1 older than 730 days"), "{text}");
     assert_eq!(Vec::from_iter(series_of_x(&broker).into_iter().map(|it| it.1)), [[now_ms]]);
+
+    let counts = broker.store().counts();
+    let of = |reason: RefusalReason| counts.writes_refused[reason as usize];
+    assert_eq!(counts.samples_refused, 3);
+    assert_eq!((of(RefusalReason::NoMetricName), of(RefusalReason::TooOld)), (2, 1));
 
     let old = series(&[("__name__", "old")], &[now_ms - 729 * DAY_MS]);
     assert_eq!(write(&broker, &encode(&[old]), USUAL_HEADERS).0, 204);
