@@ -307,7 +307,7 @@ test("the Series page counts series, and a click narrows its selector", async ()
 });
 
 // A new Strobe has no sealed files, so the responses are supplied here. STROBE_SCREENS=FOLDER saves screenshots.
-test("the Series page shows disk space, unless the broker does not offer it", async () => {
+test("the Series page shows disk space, unless the account may not see it", async () => {
   const markup = "<img src=x>";
   const mebibytes = (name, count) => ({ name, bytes: count * 2 ** 20 });
   const space = {
@@ -358,18 +358,21 @@ test("the Series page shows disk space, unless the broker does not offer it", as
     await page.getByText("Nothing to list yet.").waitFor();
     assert.deepEqual(queries, ["?limit=10", "?limit=50"]);
 
-    for (const status of [403, 404]) {
-      response = { status: 500, json: { error: "the store is closed" } };
-      await button(page, "Refresh").click();
-      await failure.waitFor();
+    response = { status: 500, json: { error: "the store is closed" } };
+    await button(page, "Refresh").click();
+    await failure.waitFor();
 
-      // The section is also empty while it loads, so wait until the response has been rendered.
-      response = { status, json: { error: "refused" } };
-      await Promise.all([page.waitForResponse(/store\/space/), button(page, "Refresh").click()]);
-      await heading(page, "No matching series");
-      await page.evaluate(() => new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve))));
-      assert.equal(await failure.or(page.locator(".disk-space")).count(), 0);
-    }
+    // The section is also empty while it loads, so wait until the response has been rendered.
+    response = { status: 403, json: { error: "refused" } };
+    await Promise.all([page.waitForResponse(/store\/space/), button(page, "Refresh").click()]);
+    await heading(page, "No matching series");
+    await page.evaluate(() => new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve))));
+    assert.equal(await failure.or(page.locator(".disk-space")).count(), 0);
+
+    // Every supported broker has the route, so its absence is an error too.
+    response = { status: 404, json: { error: "no such route" } };
+    await button(page, "Refresh").click();
+    await failure.waitFor();
   };
   await visit('#/series?match={job="none"}', act, { prepare, tolerate: /status of (400|403|404|500)/ });
 });
