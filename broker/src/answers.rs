@@ -2,6 +2,7 @@
 
 pub use crate::access::audit::record::AuditRecord;
 pub use crate::access::audit::search::ListedAuditEntry;
+pub use crate::access::audit_service::AuditVerification;
 pub use crate::access::routes::account_form::{
     AccountSummary, KeyProperties, UserProperties, UserSource,
 };
@@ -27,6 +28,7 @@ pub use crate::alerting::routes::listed_alert::{
     AttentionCounts, AttentionState, FiringAlert, FiringRule,
 };
 pub use crate::alerting::routes::rule_explanation::{RuleChart, RuleExplanation};
+pub use crate::alerting::routes::rule_status::{ListedRuleKind, ListedRuleState};
 pub use crate::alerting::routes::rules::{CompiledRule, RuleFileText, SavedRuleFile};
 pub use crate::alerting::routes::silences::{ListedSilence, SavedSilence, SilenceList};
 pub use crate::cluster::report::{ClusterProgress, ClusterStatus, MemberStatus};
@@ -37,6 +39,9 @@ pub use crate::hosts::routes::list::{
 };
 pub use crate::hosts::version_service::HostConfigStatus;
 pub use crate::http::account::AccountRole;
+pub use crate::logs::routes::compact::{CompactionStatus, CompactionTicket};
+pub use crate::logs::routes::delete::LogDeletionReceipt;
+pub use crate::logs::routes::statistics::{LogPattern, LogPatternList, LogTopList, LogTopValue};
 pub use crate::operations::findings::ListedFinding;
 pub use crate::operations::routes::config_types::{
     BrokerRollout, HostRollout, ListedVersion, PublishedVersion, RolloutStatus, RunningSetting,

@@ -52,6 +52,12 @@ struct ErrorAnswer {
     error: String,
     #[serde(default)]
     is_unknown_route: bool,
+    refusal: Option<RefusedCount>,
+}
+
+#[derive(serde::Deserialize)]
+struct RefusedCount {
+    samples: u64,
 }
 
 enum PollTransport {
@@ -213,7 +219,10 @@ fn body_or_error(to: &BrokerTarget, answer: &ApiResponse) -> Result<String, Requ
     // Errors in the API's JSON format are reduced to their message. Any other body is shown as it is.
     let status = answer.status;
     Err(match serde_json::from_str::<ErrorAnswer>(&body) {
-        Ok(ErrorAnswer { error, is_unknown_route: true }) => {
+        Ok(ErrorAnswer {
+            error, refusal: Some(RefusedCount { samples: samples @ 1.. }), ..
+        }) => RequestError::SamplesRefused { samples, message: error },
+        Ok(ErrorAnswer { error, is_unknown_route: true, .. }) => {
             RequestError::NoRoute { message: error }
         }
         Ok(ErrorAnswer { error, .. }) => RequestError::Refused { status, message: error },

@@ -4,7 +4,6 @@ use crate::ask::{BrokerTarget, LocalBroker, call, percent_encode};
 use crate::error::CliError;
 use crate::output::table;
 use clap::Subcommand;
-use serde_json::Value;
 use strobe_wire::utc;
 
 #[derive(Debug, clap::Args)]
@@ -132,36 +131,45 @@ fn post(
     )
 }
 
+/// The part of a listed check that the table shows.
+#[derive(serde::Deserialize)]
+struct CheckRow {
+    instance: String,
+    check: String,
+    state: String,
+    reason: Option<String>,
+    duration_s: Option<f64>,
+    certificate_expires_s: Option<i64>,
+    offered_pin: Option<String>,
+}
+
 fn list(args: &ChecksArgs) -> Result<String, CliError> {
     let body = call(&args.to, "GET", PATH, "")?;
-    let checks: Vec<Value> = serde_json::from_str(&body)?;
     if args.json {
-        return Ok(Value::Array(checks).to_string());
+        return Ok(body);
     }
+    let checks: Vec<CheckRow> = crate::client::parse_answer(&body)?;
     if checks.is_empty() {
         return Ok("No checks. Add one with `strobe checks add URL`.".to_owned());
     }
 
     let head = ["HOST", "CHECK", "STATE", "TIME", "EXPIRES", "REASON"];
     let offers = checks.iter().filter_map(|check| {
-        let [pin, label, name] =
-            ["offered_pin", "check", "instance"].map(|key| check[key].as_str());
-        Some(format!(
-            "\nTo trust the certificate of {} of {}, add the check again with --pin {}",
-            label?, name?, pin?
-        ))
+        let CheckRow { check, instance, offered_pin, .. } = check;
+let pin = offered_pin.as_ref()?;
+Some(format!("\nTo trust the certificate of {check} of {instance}, add the check again with --pin {pin}"))
     });
     Ok(table(&head, &checks.iter().map(row).collect::<Vec<_>>()) + &String::from_iter(offers))
 }
 
-fn row(check: &Value) -> Vec<String> {
-    let text = |key: &str| check[key].as_str().unwrap_or_default().to_owned();
-    let time = check["duration_s"].as_f64().map(|seconds| format!("{:.0} ms", seconds * 1000.0));
-    let expiry = check["certificate_expires_s"].as_i64().map(|end_s| {
+fn row(check: &CheckRow) -> Vec<String> {
+    let time = check.duration_s.map(|seconds| format!("{:.0} ms", seconds * 1000.0));
+    let expiry = check.certificate_expires_s.map(|end_s| {
         utc::moment(end_s.saturating_mul(1000)).split(' ').next().unwrap_or_default().to_owned()
     });
     let [time, expiry] = [time, expiry].map(Option::unwrap_or_default);
-    vec![text("instance"), text("check"), text("state"), time, expiry, text("reason")]
+    let reason = check.reason.clone().unwrap_or_default();
+    vec![check.instance.clone(), check.check.clone(), check.state.clone(), time, expiry, reason]
 }
 
 const PATH: &str = "/api/strobe/v1/checks";

@@ -24,6 +24,7 @@ mod output;
 mod plan;
 mod progress;
 mod query;
+mod query_answer;
 mod request_error;
 mod rules;
 mod score;

@@ -1,10 +1,11 @@
 //! `strobe query`: a PromQL expression now or over a range, as a table, sparklines, JSON or an export.
 
 use crate::ask::{BrokerTarget, call, percent_encode};
-use crate::client::{cell, items};
+use crate::client::parse_answer;
 use crate::error::CliError;
 use crate::export::{ExportArgs, command_result, samples};
 use crate::output::{complain, print, sparkline, table};
+use crate::query_answer::{ApiAnswer, QueryResult, ResultSeries};
 use serde_json::Value;
 use strobe_wire::foreign;
 use strobe_wire::settings::duration_ms;
@@ -54,74 +55,59 @@ pub(crate) fn run(args: &QueryArgs) -> Result<(), CliError> {
         print(&body);
         return Ok(());
     }
-    let mut answer: Value = serde_json::from_str(&body)?;
+    let mut answer = parse_answer(&body)?;
     leave_out_histograms(&mut answer)?;
     if args.export.is_requested() {
         return command_result(samples::write(&args.export, &answer));
     }
-    let data = answer.get("data").ok_or(CliError::AnswerLacks("data"))?;
-    print(&format_data(data));
-    print_warnings(&answer);
+    print(&format_data(&answer.data));
+    print_warnings(&answer.warnings);
     Ok(())
 }
 
 /// Keeps the series that have numbers, and adds a warning if there were histograms. Fails if there is nothing else.
-fn leave_out_histograms(answer: &mut Value) -> Result<(), CliError> {
+fn leave_out_histograms(answer: &mut ApiAnswer) -> Result<(), CliError> {
     const ADVICE: &str = "apply histogram_quantile or histogram_count, or use --json";
-    let has_histograms =
-        |it: &Value| it.get("histogram").or_else(|| it.get("histograms")).is_some();
-    let series = answer.pointer_mut("/data/result").and_then(Value::as_array_mut);
-    let Some(series) = series.filter(|series| series.iter().any(has_histograms)) else {
+    let (QueryResult::Vector(series) | QueryResult::Matrix(series)) = &mut answer.data else {
         return Ok(());
     };
+    if !series.iter().any(ResultSeries::has_histograms) {
+        return Ok(());
+    }
 
-    series.retain(|it| it.get("value").is_some() || !items(&it["values"]).is_empty());
+    series.retain(|series| series.points().next().is_some());
     if series.is_empty() {
         return Err(CliError::Unsuccessful(format!("the result is a native histogram: {ADVICE}")));
     }
-    let mut warnings = items(&answer["warnings"]).to_vec();
-    warnings.push(format!("the result's native histograms are left out: {ADVICE}").into());
-    answer["warnings"] = warnings.into();
+    answer.warnings.push(format!("the result's native histograms are left out: {ADVICE}"));
     Ok(())
 }
 
 /// Prints to standard error why an answer may be incomplete.
-pub(crate) fn print_warnings(answer: &Value) {
-    for warning in items(&answer["warnings"]) {
-        complain(&format!("warning: {}", foreign::line(&cell(warning))));
+pub(crate) fn print_warnings(warnings: &[String]) {
+    for warning in warnings {
+        complain(&format!("warning: {}", foreign::line(warning)));
     }
 }
 
-pub(crate) fn format_data(data: &Value) -> String {
-    let result = data.get("result");
-    let series = result.and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default();
-    match data.get("resultType").and_then(Value::as_str) {
-        Some("scalar" | "string") => {
-            // Here the result is not a list of series but one `[time, "value"]` pair.
-            series.get(1).and_then(Value::as_str).unwrap_or_default().to_owned()
-        }
-        _ if series.is_empty() => "No series match.".to_owned(),
-        Some("matrix") => {
+pub(crate) fn format_data(data: &QueryResult) -> String {
+    match data {
+        QueryResult::Scalar(point) | QueryResult::String(point) => point.text.clone(),
+        _ if data.series().is_empty() => "No series match.".to_owned(),
+        QueryResult::Matrix(series) => {
             let rows: Vec<_> = series.iter().map(range_row).collect();
             table(&["SERIES", "LOW", "HIGH", "LAST", "TREND"], &rows)
         }
-        _ => {
-            let rows: Vec<_> = series.iter().map(instant_row).collect();
-            table(&["SERIES", "VALUE"], &rows)
+        QueryResult::Vector(series) => {
+            let row =
+                |series: &ResultSeries| vec![series_name(series), series.value_text().to_owned()];
+            table(&["SERIES", "VALUE"], &Vec::from_iter(series.iter().map(row)))
         }
     }
 }
 
-fn instant_row(series: &Value) -> Vec<String> {
-    let value = series.get("value").and_then(|v| v.get(1)).and_then(Value::as_str);
-    vec![series_name(series), value.unwrap_or_default().to_owned()]
-}
-
-fn range_row(series: &Value) -> Vec<String> {
-    // The API sends values as strings, since JSON has no NaN or infinity.
-    let points = series.get("values").and_then(Value::as_array);
-    let value = |point: &Value| point.get(1)?.as_str()?.parse::<f64>().ok();
-    let values: Vec<_> = points.into_iter().flatten().map(value).collect();
+fn range_row(series: &ResultSeries) -> Vec<String> {
+    let values: Vec<_> = series.points().map(|point| point.text.parse::<f64>().ok()).collect();
     let known = || values.iter().flatten().copied();
 
     vec![
@@ -134,15 +120,13 @@ fn range_row(series: &Value) -> Vec<String> {
 }
 
 /// Formats a series as `name{label="value", …}`.
-fn series_name(series: &Value) -> String {
-    let labels = series.get("metric").and_then(Value::as_object);
-
+fn series_name(series: &ResultSeries) -> String {
     // A JSON string displays with its quotes and escapes, as a label value should.
-    let pairs =
-        |(key, value): (&String, &Value)| (key != "__name__").then(|| format!("{key}={value}"));
-    let inner: Vec<String> = labels.into_iter().flatten().filter_map(pairs).collect();
+    let labels = series.labels.iter().filter(|(name, _)| *name != "__name__");
+    let inner: Vec<String> =
+        labels.map(|(name, value)| format!("{name}={}", Value::from(value.as_str()))).collect();
 
-    let metric = labels.and_then(|l| l.get("__name__")).and_then(Value::as_str).unwrap_or_default();
+    let metric = series.label("__name__");
     if inner.is_empty() && !metric.is_empty() {
         metric.to_owned()
     } else {
@@ -178,7 +162,9 @@ mod tests {
 
     #[test]
     fn answers_as_people_read_them() {
-        let check = |data: Value, wanted: &str| assert_eq!(format_data(&data), wanted);
+        let check = |data: Value, wanted: &str| {
+            assert_eq!(format_data(&serde_json::from_value(data).unwrap()), wanted)
+        };
         check(json!({"resultType": "scalar", "result": [1.0, "42"]}), "42");
         check(json!({"resultType": "vector", "result": []}), "No series match.");
         let metric = json!({"__name__": "up", "job": "node"});

@@ -37,6 +37,9 @@ pub(crate) enum RequestError {
     /// The route does not exist, or not for this requester.
     #[error("{message}")]
     NoRoute { message: String },
+    /// A write has been stored, but for this many samples.
+    #[error("{message}")]
+    SamplesRefused { samples: u64, message: String },
     /// Any other status but success.
     #[error("{message}")]
     Refused { status: u16, message: String },
@@ -47,7 +50,7 @@ impl RequestError {
     pub(crate) fn is_temporary(&self) -> bool {
         match self {
             Self::Refused { status, .. } => matches!(status, 429 | 499..),
-            Self::NeedsKey | Self::NoRoute { .. } => false,
+            Self::NeedsKey | Self::NoRoute { .. } | Self::SamplesRefused { .. } => false,
             _ => true,
         }
     }

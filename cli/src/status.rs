@@ -1,10 +1,10 @@
 //! `strobe status`: whether Strobe runs, what is arriving, and what is wrong.
 
 use crate::ask::{BrokerTarget, call, percent_encode};
-use crate::client::{BrokerRequest, cell, items};
+use crate::client::{BrokerRequest, parse_answer};
 use crate::error::CliError;
 use crate::output::print;
-use serde_json::Value;
+use crate::query_answer::{ApiAnswer, QueryResult};
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 use strobe_broker::answers::{
@@ -201,11 +201,9 @@ impl StatusSurvey<'_> {
     /// A broker that cannot answer is reported by the other parts.
     fn check_agents(&mut self) {
         for [query, what, advice] in AGENT_PROBLEMS {
-            let answer = self.get("/api/v1/query", &format!("query={}", percent_encode(query)));
-            let answer = answer.unwrap_or_default();
-            let hosts = items(&answer["data"]["result"]);
-            if let Some(first) = hosts.first() {
-                let (count, first) = (hosts.len(), cell(&first["metric"]["instance"]));
+            let Ok(hosts) = self.query("/api/v1/query", query) else { continue };
+            if let Some(first) = hosts.series().first() {
+                let (count, first) = (hosts.series().len(), first.label("instance"));
                 self.problems.insert(format!("{what}: {count}, such as {first}; {advice}"));
             }
         }
@@ -219,21 +217,19 @@ impl StatusSurvey<'_> {
     }
 
     fn number(&mut self, path: &str, query: &str) -> Result<String, CliError> {
-        let answer = self.get(path, &format!("query={}", percent_encode(query)))?;
-        Ok(answer["data"]["result"][0]["value"][1].as_str().unwrap_or("0").to_owned())
+        Ok(self.query(path, query)?.total().to_owned())
     }
 
-    fn get(&mut self, path: &str, query: &str) -> Result<Value, CliError> {
-        let answer: Value = serde_json::from_str(&call(self.to, "GET", path, query)?)
-            .map_err(CliError::MalformedAnswer)?;
+    fn query(&mut self, path: &str, query: &str) -> Result<QueryResult, CliError> {
+        let query = format!("query={}", percent_encode(query));
+        let ApiAnswer { data, warnings } = parse_answer(&call(self.to, "GET", path, &query)?)?;
 
-        // These are findings too, which know whether somebody has to act.
+        // These are findings too, which know whether somebody has to act. Prometheus' API has only their text.
         let is_finding = |text: &String| {
             text.contains("was restored from an earlier state") || text.contains("size_max has cut")
         };
-        self.problems
-            .extend(items(&answer["warnings"]).iter().map(cell).filter(|it| !is_finding(it)));
-        Ok(answer)
+        self.problems.extend(warnings.into_iter().filter(|it| !is_finding(it)));
+        Ok(data)
     }
 }
 

@@ -134,8 +134,8 @@ impl Router {
         if matches!(own.status, 502 | 504) {
             return text(503, "the broker did not answer\n");
         }
-        // Any other 503 is for a full queue, of a broker that is serving.
-        if own.status == 503 && own.body.starts_with(b"Strobe is ") {
+        // The route answers in text. An error in JSON is for a full queue, of a broker that is serving.
+        if own.status == 503 && own.content_type != "application/json" {
             return text(503, &String::from_utf8_lossy(&own.body));
         }
 

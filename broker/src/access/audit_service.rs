@@ -40,13 +40,13 @@ pub(crate) struct AuditService {
 }
 
 /// The result of checking the log's chain of hashes.
-#[derive(Debug, Serialize, schemars::JsonSchema)]
-pub(crate) struct AuditVerification {
-    entries: u64,
+#[derive(Debug, Serialize, serde::Deserialize, schemars::JsonSchema)]
+pub struct AuditVerification {
+    pub entries: u64,
     /// How many entries the replicated state records.
-    agreed: Option<u64>,
+    pub agreed: Option<u64>,
     /// A sentence for each fault that was found.
-    broken: Vec<String>,
+    pub broken: Vec<String>,
 }
 
 impl AuditService {

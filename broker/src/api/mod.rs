@@ -33,7 +33,7 @@ pub use crate::http::query_paths::is_sample_query;
 pub use crate::http::requester::{Requester, RequesterRole};
 pub use crate::http::time::{moment, moment_ms};
 pub use crate::metrics::routes::bursts::PATH as BURSTS;
-pub use crate::metrics::routes::write::{WRITTEN_HEADERS, is_sample_push};
+pub use crate::metrics::routes::write::{TYPED_REFUSAL_QUERY, WRITTEN_HEADERS, is_sample_push};
 pub use standalone::handle;
 
 #[cfg(test)]

@@ -18,7 +18,7 @@ mod query_peers;
 pub(crate) mod query_service;
 pub(crate) mod redis;
 pub(crate) mod reply_gate;
-mod routes;
+pub(crate) mod routes;
 pub(crate) mod run;
 pub(crate) mod series;
 mod services;

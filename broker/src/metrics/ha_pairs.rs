@@ -7,12 +7,11 @@
 pub(crate) mod keys;
 
 use super::remote_write::DecodedSeries;
-use super::remote_write::RemoteWriteError;
 use super::series_intake::WriteOrigin;
+use super::write_outcome::WriteOutcome;
 use crate::cluster::feature_gate::FeatureGate;
 use crate::cluster::run::PlaneHandle;
 use crate::http::error::ServiceError;
-use crate::http::response::{text_with_status, written};
 use crate::parts::BrokerParts;
 use crate::peers::PeerClient;
 use crate::system::clock::{elapsed_ms, monotonic, wall_ms};
@@ -26,10 +25,9 @@ use std::time::{Duration, Instant};
 use strobe_cluster::kinds::replicas::{ElectedReplica, PAIRS_MAX};
 use strobe_formats::remote_write::builder::MessageBuilder;
 use strobe_formats::remote_write::histograms;
+use strobe_formats::remote_write::visit_raw_series;
 use strobe_formats::remote_write::{TimeBounds, WriteTally};
-use strobe_formats::remote_write::{WriteBodyError, visit_raw_series};
 use strobe_promql::LabelScope;
-use strobe_wire::message::ApiResponse;
 
 /// What this broker knows of the pairs.
 #[derive(Debug)]
@@ -93,7 +91,7 @@ impl HaPairs {
         message: Vec<u8>,
         origin: &mut WriteOrigin,
         times: TimeBounds,
-    ) -> Result<Vec<u8>, ApiResponse> {
+    ) -> Result<Vec<u8>, WriteOutcome> {
         let mut parts = self.list_replicas(&message, &origin.scope, times)?;
         if parts.is_empty() {
             return Ok(message);
@@ -110,7 +108,7 @@ impl HaPairs {
             }
             let elected = self.elect(&pair_of(cluster), replica);
             let elected = elected.map_err(|why| {
-                written(Err(format!("cannot elect an HA replica: {}", why.message)))
+                WriteOutcome::Failed(format!("cannot elect an HA replica: {}", why.message))
             })?;
             part.after_ms =
                 (elected.replica == *replica).then(|| elected.after_ms.unwrap_or(i64::MIN));
@@ -136,7 +134,7 @@ impl HaPairs {
             }
             Ok(())
         });
-        rewritten.map_err(malformed)?;
+        rewritten.map_err(WriteOutcome::malformed)?;
 
         self.dropped_samples.fetch_add(dropped, Ordering::Relaxed);
         for ([cluster, _], part) in
@@ -150,11 +148,7 @@ impl HaPairs {
                 ));
             });
         }
-        if kept.is_empty() {
-            Err(text_with_status(202, "another replica of this pair is being accepted"))
-        } else {
-            Ok(kept)
-        }
+        if kept.is_empty() { Err(WriteOutcome::Superseded) } else { Ok(kept) }
     }
 
     pub(super) fn activity(&self, pair: &[u8]) -> Option<PairActivity> {
@@ -168,7 +162,7 @@ impl HaPairs {
         message: &'m [u8],
         scope: &LabelScope,
         times: TimeBounds,
-    ) -> Result<BTreeMap<[&'m [u8]; 2], ReplicaPart>, ApiResponse> {
+    ) -> Result<BTreeMap<[&'m [u8]; 2], ReplicaPart>, WriteOutcome> {
         let mut parts = BTreeMap::new();
         let mut tally = WriteTally::new(times);
         let listed = visit_raw_series(message, |series| {
@@ -200,13 +194,13 @@ impl HaPairs {
             }
             Ok(())
         });
-        listed.map_err(malformed)?;
+        listed.map_err(WriteOutcome::malformed)?;
         if parts.len() > REPLICAS_MAX {
             let label = &self.settings.cluster_label;
             let why = format!(
-                "remote-write: more than {REPLICAS_MAX} HA replicas in one request; if targets have a label {label:?} of their own, change broker.ha_cluster_label"
+                "more than {REPLICAS_MAX} HA replicas in one request; if targets have a label {label:?} of their own, change broker.ha_cluster_label"
             );
-            return Err(text_with_status(400, &why));
+            return Err(WriteOutcome::malformed(why));
         }
         Ok(parts)
     }
@@ -324,10 +318,6 @@ impl HaPairs {
     fn label_names(&self) -> [&str; 2] {
         [&self.settings.cluster_label, &self.settings.replica_label]
     }
-}
-
-fn malformed(why: WriteBodyError) -> ApiResponse {
-    RemoteWriteError::from(why).response()
 }
 
 pub(crate) const ACTIVITY_PATH: &str = "/peer/v1/ha-pair";

@@ -25,6 +25,7 @@ mod services;
 mod stored_samples;
 mod unnamed_processes;
 pub(crate) mod write_error;
+mod write_outcome;
 pub(crate) mod write_service;
 pub mod writer;
 

@@ -1,7 +1,7 @@
 //! Decodes the body of a Prometheus remote-write request into series for the store, and counts the samples
 //! that cannot be stored.
 
-use crate::http::response::text_with_status;
+use super::write_outcome::WriteOutcome;
 use std::sync::LazyLock;
 use strobe_formats::remote_write as format;
 use strobe_formats::remote_write::{
@@ -9,7 +9,6 @@ use strobe_formats::remote_write::{
 };
 use strobe_store::{RemoteSeries, Store};
 use strobe_wire::limits::TIME_AHEAD_MAX_MS;
-use strobe_wire::message::ApiResponse;
 use strobe_wire::schema::Labels;
 
 pub use strobe_formats::remote_write::{RefusalReason, TimeBounds, WriteTally};
@@ -78,12 +77,6 @@ impl DecodedSeries {
     }
 }
 
-impl RemoteWriteError {
-    pub(super) fn response(&self) -> ApiResponse {
-        text_with_status(400, &self.to_string())
-    }
-}
-
 /// Returns how large a request may become when its histograms and shared labels are written out.
 pub(super) fn expanded_bytes_max() -> usize {
     static BYTES_MAX: LazyLock<u64> = LazyLock::new(|| {
@@ -98,12 +91,12 @@ pub(super) fn time_bounds(store: &Store, now_ms: i64) -> TimeBounds {
     TimeBounds { now_ms, behind_max_ms: store.age_max_ms(), ahead_max_ms: TIME_AHEAD_MAX_MS }
 }
 
-/// Counts the refused samples. The specification wants a 400 for any, whether or not the others are stored.
-pub(super) fn partial_refusal(store: &Store, tally: &WriteTally) -> Option<ApiResponse> {
-    (!tally.is_whole()).then(|| {
+/// Counts the refused samples, and returns the outcome that the write has once the others are stored.
+pub(super) fn count_refused(store: &Store, tally: &WriteTally) -> WriteOutcome {
+    if !tally.is_whole() {
         store.count_refused(tally);
-        text_with_status(400, &format!("remote-write: {tally}"))
-    })
+    }
+    WriteOutcome::of_tally(tally)
 }
 
 /// Decodes a request's body, and fails unless every series is valid. Samples of any time are accepted, and

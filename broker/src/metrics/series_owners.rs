@@ -5,16 +5,16 @@
 //! | the owner | its part of a write |
 //! |---|---|
 //! | answers | its answer is the sender's |
-//! | is not connected, loses the connection, or is of a version without this route | is stored here, so ingest needs no quorum |
+//! | is not connected, or loses the connection | is stored here, so ingest needs no quorum |
 //! | is silent | 503, since it may have been stored |
 //!
 //! So around a failover two stores can have one sample. Queries find that from the samples' times.
 
-use super::remote_write::{RemoteWriteError, encode};
+use super::remote_write::encode;
 use super::series_intake::WriteOrigin;
 use super::series_limits::SeriesSender;
+use super::write_outcome::WriteOutcome;
 use crate::cluster::ShardMap;
-use crate::http::response::{no_content, text_with_status, written};
 use crate::metrics::write_error::WriteError;
 use crate::peers::PeerClient;
 use crate::system::clock::{elapsed_ms, monotonic, wall_ms};
@@ -64,11 +64,15 @@ struct ForwardedWriteHead {
     sender: SeriesSender,
     scope: String,
     address: Option<IpAddr>,
+    /// Version 0.1.3 reads a refusal as text.
+    #[serde(default)]
+    reads_typed_refusal: bool,
 }
 
 /// A part of a write, as its owner receives it.
 pub(super) struct ForwardedWrite<'b> {
     pub(super) origin: WriteOrigin,
+    pub(super) reads_typed_refusal: bool,
     pub(super) body: &'b [u8],
 }
 
@@ -111,39 +115,39 @@ impl SeriesOwners {
         lock(&self.map).clone()
     }
 
-    /// Has each part of a remote-write message stored, and returns the response for all of them.
+    /// Has each part of a remote-write message stored, and returns the outcome of all of them.
     pub(super) fn route(
         &self,
         path: &'static str,
         message: &[u8],
         origin: &WriteOrigin,
-        store: &dyn Fn(&[u8]) -> ApiResponse,
-    ) -> ApiResponse {
+        store: &dyn Fn(&[u8]) -> WriteOutcome,
+    ) -> WriteOutcome {
         let Some(map) = self.shared_map() else { return store(message) };
         let mut parts = match divide(message, &map) {
             Ok(parts) => parts,
-            Err(why) => return RemoteWriteError::from(why).response(),
+            Err(why) => return WriteOutcome::malformed(why),
         };
 
-        let mut responses = BTreeMap::new();
+        let mut outcomes = Vec::new();
         let own = parts.remove(&map.me);
         let bodies = parts.iter().map(|(owner, part)| (*owner, compress(part)));
         let mut answers = self.forward(path, origin, bodies, || {
-            responses.extend(own.map(|own| (map.me, store(&own))));
+            outcomes.extend(own.map(|own| store(&own)));
         });
         for (owner, part) in parts {
-            let response = match answers.remove(&owner) {
-                Some(Some(response)) if response.status != 404 => response,
+            let outcome = match answers.remove(&owner) {
+                Some(Some(response)) => name_owner(WriteOutcome::of_peer(&response), owner),
                 // Only the owner has the totals that deltas are added to.
                 Some(_) if path == PEER_WRITE_PATH => {
                     self.kept_parts.fetch_add(1, Ordering::Relaxed);
                     store(&part)
                 }
-                _ => written(Err(WriteError::OwnerSilent(owner))),
+                _ => WriteOutcome::failed(WriteError::OwnerSilent(owner)),
             };
-            responses.insert(owner, response);
+            outcomes.push(outcome);
         }
-        combine(responses)
+        WriteOutcome::join(outcomes)
     }
 
     /// Like [`Self::route`], for what is recorded or scraped. Nobody repeats that, so what an owner fails to store is
@@ -182,12 +186,10 @@ impl SeriesOwners {
             let bodies = sent.iter().map(|(owner, part)| (*owner, encode(part)));
             let mut answers = self.forward(PEER_WRITE_PATH, origin, bodies, || {});
             for (owner, part) in sent {
-                match answers.remove(&owner).flatten() {
-                    Some(ApiResponse { status: 204, .. }) => {}
-                    Some(ApiResponse { status: 400, body, .. }) => {
-                        outcome = Err(WriteError::OwnerRefused(
-                            String::from_utf8_lossy(&body).trim().to_owned(),
-                        ));
+                match answers.remove(&owner).flatten().as_ref().map(WriteOutcome::of_peer) {
+                    Some(WriteOutcome::Stored) => {}
+                    Some(WriteOutcome::Refused(refusal)) => {
+                        outcome = Err(WriteError::OwnerRefused(refusal.text()));
                     }
                     _ => {
                         self.kept_parts.fetch_add(1, Ordering::Relaxed);
@@ -215,6 +217,7 @@ impl SeriesOwners {
             sender: origin.sender.clone(),
             scope: origin.scope.as_str().to_owned(),
             address: origin.address,
+            reads_typed_refusal: true,
         };
         let head = serde_json::to_vec(&head).expect("it has no map");
         let packed = bodies.map(|(owner, body)| (owner, [&head, &b"\n"[..], &body].concat()));
@@ -238,10 +241,10 @@ impl SeriesOwners {
 
 pub(super) fn unpack(bytes: &[u8]) -> Option<ForwardedWrite<'_>> {
     let mut parts = bytes.splitn(2, |byte| *byte == b'\n');
-    let ForwardedWriteHead { sender, scope, address } =
+    let ForwardedWriteHead { sender, scope, address, reads_typed_refusal } =
         serde_json::from_slice(parts.next()?).ok()?;
     let origin = WriteOrigin { sender, scope: LabelScope::from_stored(&scope).ok()?, address };
-    Some(ForwardedWrite { origin, body: parts.next()? })
+    Some(ForwardedWrite { origin, reads_typed_refusal, body: parts.next()? })
 }
 
 /// Returns a message for each owner.
@@ -277,19 +280,17 @@ fn fits_remote_write(labels: &Labels) -> bool {
         })
 }
 
-/// A failure wins over a refusal, so that the sender repeats the request.
-fn combine(responses: BTreeMap<u64, ApiResponse>) -> ApiResponse {
-    let status = responses.values().map(|response| response.status).max().unwrap_or(204);
-    if status == 204 || responses.len() == 1 {
-        return responses.into_values().next().unwrap_or_else(no_content);
+/// Limits and failures are those of one broker, so the sender is told which.
+fn name_owner(mut outcome: WriteOutcome, owner: u64) -> WriteOutcome {
+    let texts = match &mut outcome {
+        WriteOutcome::Refused(refusal) => &mut refusal.reasons[..],
+        WriteOutcome::Failed(why) => std::slice::from_mut(why),
+        WriteOutcome::Stored | WriteOutcome::Superseded => &mut [],
+    };
+    for text in texts {
+        *text = format!("{text} (on broker {owner})");
     }
-    let worst = responses.iter().filter(|(_, response)| response.status == status);
-    let texts: Vec<String> = worst
-        .map(|(owner, it)| {
-            format!("the part for broker {owner}: {}", String::from_utf8_lossy(&it.body).trim())
-        })
-        .collect();
-    text_with_status(status, &texts.join("; "))
+    outcome
 }
 
 pub(crate) const PEER_WRITE_PATH: &str = "/peer/v1/write";

@@ -7,15 +7,15 @@ use super::ha_pairs::HaPairs;
 use super::line_counts::LineCounts;
 use super::otlp_senders::OtlpSenders;
 use super::point_claims::PointClaims;
-use super::remote_write::{RemoteWriteError, WriteTally, partial_refusal, time_bounds};
+use super::remote_write::{WriteTally, count_refused, time_bounds};
 use super::scrape_buffer::ScrapeBuffer;
 use super::series_intake::{AdmittedWrite, IntakeError, SeriesIntake, WriteOrigin};
 use super::series_limits::{SeriesCounts, SeriesRefusal, SeriesSender};
 use super::series_owners::{OwnPart, PEER_DELTAS_PATH, PEER_WRITE_PATH, SeriesOwners};
 use super::stored_samples::StoredSamples;
 use super::unnamed_processes::UnnamedProcesses;
+use super::write_outcome::WriteOutcome;
 use super::writer::{HandoverCommand, WriteCommand};
-use crate::http::response::{no_content, text_with_status, written};
 use crate::metrics::write_error::WriteError;
 use crate::metrics::writer::WriterInput;
 use crate::parts::BrokerParts;
@@ -29,7 +29,6 @@ use std::sync::{Arc, Mutex};
 use strobe_aggregator::rule::AggregationRule;
 use strobe_formats::line_metrics::DecodedLines;
 use strobe_formats::otlp_metrics::OtlpTranslation;
-use strobe_wire::message::ApiResponse;
 
 use std::path::PathBuf;
 
@@ -97,20 +96,20 @@ impl WriteService {
     }
 
     /// Has the series of a remote-write message stored by their owners.
-    pub(super) fn route_message(&self, message: &[u8], origin: &WriteOrigin) -> ApiResponse {
+    pub(super) fn route_message(&self, message: &[u8], origin: &WriteOrigin) -> WriteOutcome {
         if let Err(why) = self.health.check_writable() {
-            return written(Err(why));
+            return WriteOutcome::failed(why);
         }
 
         self.owners
             .route(PEER_WRITE_PATH, message, origin, &|part| self.store_message(part, origin))
     }
 
-    /// Stores decoded lines. The response is a 400 if any line or sample was left out.
-    pub(super) fn route_lines(&self, lines: DecodedLines, origin: &WriteOrigin) -> ApiResponse {
-        let mistakes = self.lines.count(&lines).map(|text| text_with_status(400, &text));
+    /// Stores decoded lines. The outcome is a refusal if any line or sample was left out.
+    pub(super) fn route_lines(&self, lines: DecodedLines, origin: &WriteOrigin) -> WriteOutcome {
+        let mistakes = self.lines.count(&lines).map(WriteOutcome::malformed);
         let stored = lines.messages.finish().into_iter().map(|it| self.route_message(&it, origin));
-        join_responses(mistakes.into_iter().chain(stored))
+        WriteOutcome::join(mistakes.into_iter().chain(stored))
     }
 
     /// Like [`Self::route_lines`], for a sender that never retries. Returns what was left out.
@@ -123,29 +122,28 @@ impl WriteService {
         let mistakes = self.lines.count(&lines);
         let mut refusal = None;
         for message in lines.messages.finish() {
-            let mut response = self.route_message(&message, origin);
-            while response.status >= 500 && !stopping.is_set() {
+            let mut outcome = self.route_message(&message, origin);
+            while matches!(outcome, WriteOutcome::Failed(_)) && !stopping.is_set() {
                 sleep_until(monotonic() + RETRY_WAIT);
-                response = self.route_message(&message, origin);
+                outcome = self.route_message(&message, origin);
             }
-            if response.status != 204 {
-                refusal = Some(
-                    String::from_utf8_lossy(response.body.trim_ascii())
-                        .replace("remote-write: ", ""),
-                );
+            match outcome {
+                WriteOutcome::Refused(refused) => refusal = Some(refused.text()),
+                WriteOutcome::Failed(why) => refusal = Some(why),
+                WriteOutcome::Stored | WriteOutcome::Superseded => {}
             }
         }
         mistakes.into_iter().chain(refusal).reduce(|first, second| format!("{first}; {second}"))
     }
 
-    pub(super) fn route_deltas(&self, message: &[u8], origin: &WriteOrigin) -> ApiResponse {
+    pub(super) fn route_deltas(&self, message: &[u8], origin: &WriteOrigin) -> WriteOutcome {
         if let Err(why) = self.health.check_writable() {
-            return written(Err(why));
+            return WriteOutcome::failed(why);
         }
 
         // A second total, among the samples of the owner's, would count as an increase by all of that.
         if self.owners.are_unknown() {
-            return written(Err("this broker does not know its cluster yet; retry later"));
+            return WriteOutcome::failed("this broker does not know its cluster yet; retry later");
         }
 
         self.owners
@@ -153,9 +151,9 @@ impl WriteService {
     }
 
     /// Adds deltas to their totals on this broker, and stores those.
-    pub(super) fn store_deltas(&self, message: &[u8], origin: &WriteOrigin) -> ApiResponse {
+    pub(super) fn store_deltas(&self, message: &[u8], origin: &WriteOrigin) -> WriteOutcome {
         if let Err(why) = self.health.check_writable() {
-            return written(Err(why));
+            return WriteOutcome::failed(why);
         }
 
         // The ends have been checked, and a start may be older than the retention.
@@ -164,7 +162,7 @@ impl WriteService {
         let mut tally = WriteTally::new(times);
         let mut points = match read_deltas(message, &origin.scope, &mut tally) {
             Ok(points) => points,
-            Err(why) => return RemoteWriteError::from(why).response(),
+            Err(why) => return WriteOutcome::malformed(why),
         };
 
         let map_changes = self.owners.map_changes.load(Ordering::Relaxed);
@@ -177,7 +175,7 @@ impl WriteService {
         let lookup =
             StoredSamples { store, peers: self.owners.peers(), scope: &LabelScope::default() };
         if let Err(why) = earlier.look_up(&doubtful, lookup) {
-            return written(Err(why));
+            return WriteOutcome::failed(why);
         }
         let mut table = lock(&self.delta_totals);
         table.drop_earlier(&mut points, &earlier);
@@ -193,25 +191,25 @@ impl WriteService {
             address: None,
         };
         let stored = totals.iter().map(|message| self.store_message(message, &origin));
-        join_responses(stored.chain(partial_refusal(&self.intake.store, &tally)))
+        WriteOutcome::join(stored.chain([count_refused(&self.intake.store, &tally)]))
     }
 
     /// Stores the series of a remote-write message on this broker, whoever owns them.
-    pub(super) fn store_message(&self, message: &[u8], origin: &WriteOrigin) -> ApiResponse {
+    pub(super) fn store_message(&self, message: &[u8], origin: &WriteOrigin) -> WriteOutcome {
         // Another broker's part comes here directly.
         if let Err(why) = self.health.check_writable() {
-            return written(Err(why));
+            return WriteOutcome::failed(why);
         }
 
         let mut memory = REQUEST_MEMORY.lease();
         let AdmittedWrite { batch, tally } = match self.intake.read(message, origin, &mut memory) {
             Ok(read) => read,
-            Err(IntakeError::Body(why)) => return RemoteWriteError::from(why).response(),
-            Err(IntakeError::Busy(why)) => return written(Err(why.to_string())),
+            Err(IntakeError::Body(why)) => return WriteOutcome::malformed(why),
+            Err(IntakeError::Busy(why)) => return WriteOutcome::failed(why),
         };
 
         // A sender does not repeat a request after a 400, so a failure of the store must win over it.
-        let refusal = partial_refusal(&self.intake.store, &tally);
+        let outcome = count_refused(&self.intake.store, &tally);
         let mut stored = self.store_batch(self.aggregation.divert(batch));
 
         // Rules have nobody to acknowledge to, and must go on without a partner.
@@ -220,7 +218,7 @@ impl WriteService {
                 self.copy_gate.wait(self.intake.store.wal_end()).map_err(WriteError::NotCopied)
             });
         }
-        refusal.filter(|_| stored.is_ok()).unwrap_or_else(|| written(stored))
+        stored.map_or_else(WriteOutcome::failed, |()| outcome)
     }
 
     /// Stores what rules have recorded. Fails if any series is over their limit; the others are stored.
@@ -358,24 +356,6 @@ impl WriteService {
             .send(WriteCommand::Handover(step, reply).into())
             .map_err(|_| WriteError::Stopped)?;
         answer.recv().map_err(|_| WriteError::Stopped)?
-    }
-}
-
-/// Returns one response for the messages of a request. It stops at a failure, after which all is sent again.
-pub(super) fn join_responses(responses: impl Iterator<Item = ApiResponse>) -> ApiResponse {
-    let mut refusals = Vec::new();
-    let mut success: Option<ApiResponse> = None;
-    for response in responses {
-        match response.status {
-            400 => refusals.push(String::from_utf8_lossy(&response.body).trim().to_owned()),
-            202 | 204 => success = success.filter(|it| it.status == 204).or(Some(response)),
-            _ => return response,
-        }
-    }
-    if refusals.is_empty() {
-        success.unwrap_or_else(no_content)
-    } else {
-        text_with_status(400, &refusals.join("; "))
     }
 }
 

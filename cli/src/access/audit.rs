@@ -1,11 +1,11 @@
 //! `strobe audit`: prints this broker's log, searches those of all brokers, or verifies the chain.
 
 use crate::ask::LocalBroker;
-use crate::client::{BrokerRequest, cell, items, parse_answer, time_cell};
+use crate::client::{BrokerRequest, parse_answer, time_cell};
 use crate::error::CliError;
 use crate::output::{complain, print, table};
-use serde_json::Value;
 use std::process::ExitCode;
+use strobe_broker::answers::AuditVerification;
 use strobe_broker::answers::{AuditListing, ListedAuditEntry};
 use strobe_broker::api::moment_ms;
 use strobe_wire::settings::duration_ms;
@@ -157,11 +157,13 @@ fn print_csv(text: &str, lines_to_skip: usize) -> PrintedPage {
 }
 
 fn verify(to: &LocalBroker) -> Result<ExitCode, CliError> {
-    let answer: Value = parse_answer(&to.call("GET", LOCAL_LOG, "verify=1")?)?;
-    let broken = items(&answer["broken"]);
-    broken.iter().for_each(|why| complain(&cell(why)));
+    let AuditVerification { entries, agreed, broken } =
+        parse_answer(&to.call("GET", LOCAL_LOG, "verify=1")?)?;
+    for why in &broken {
+        complain(why);
+    }
 
-    let [entries, agreed] = ["entries", "agreed"].map(|field| answer[field].as_u64().unwrap_or(0));
+    let agreed = agreed.unwrap_or(0);
     if !broken.is_empty() {
         print(&format!("{entries} entries, {} integrity errors.", broken.len()));
         return Ok(ExitCode::FAILURE);

@@ -2,44 +2,40 @@
 
 use super::table::{Cell, Column, ColumnKind};
 use super::{ExportArgs, ExportError};
-use crate::client::{cell, items};
 use crate::error::CliError;
-use serde_json::Value;
+use crate::query_answer::{ApiAnswer, QueryResult, ResultSeries};
 use std::collections::{BTreeSet, HashSet};
 use strobe_wire::settings::duration_ms;
 
 /// Writes an answer of Prometheus' query API.
-pub(crate) fn write(args: &ExportArgs, answer: &Value) -> Result<(), ExportError> {
-    let result = &answer["data"]["result"];
-    let scalar = [serde_json::json!({ "value": result })];
-    let series = match answer["data"]["resultType"].as_str() {
-        Some("scalar") => &scalar,
-        Some("vector" | "matrix") => result.as_array().map(Vec::as_slice).unwrap_or_default(),
-        _ => {
+pub(crate) fn write(args: &ExportArgs, answer: &ApiAnswer) -> Result<(), ExportError> {
+    let series = match &answer.data {
+        QueryResult::Scalar(point) => &vec![ResultSeries::of_scalar(point.clone())],
+        QueryResult::Vector(series) | QueryResult::Matrix(series) => series,
+        QueryResult::String(_) => {
             return Err(
                 CliError::usage("only numbers can be exported; the result is a string").into()
             );
         }
     };
 
-    let label_sets = series.iter().filter_map(|series| series["metric"].as_object());
-    let names: BTreeSet<&str> = label_sets.flat_map(|it| it.keys()).map(String::as_str).collect();
+    let names: BTreeSet<&str> =
+        series.iter().flat_map(|series| series.labels.keys()).map(String::as_str).collect();
     let mut export = args.open(columns(&names))?;
-    for warning in items(&answer["warnings"]) {
-        export.warn(&cell(warning));
+    for warning in &answer.warnings {
+        export.warn(warning);
     }
 
     for series in series {
-        let labels = names.iter().map(|name| Cell::optional(series["metric"][*name].as_str()));
+        let labels =
+            names.iter().map(|name| Cell::optional(series.labels.get(*name).map(String::as_str)));
         let mut row = vec![Cell::Absent, Cell::Absent];
         row.extend(labels);
 
-        let points = series["values"].as_array().into_iter().flatten().chain(series.get("value"));
-        for point in points {
+        for point in series.points() {
             let malformed = || CliError::AnswerLacks("valid samples");
-            row[0] = Cell::Time(time_ns(&point[0]).ok_or_else(malformed)?);
-            let number = point[1].as_str().and_then(|text| text.parse().ok());
-            row[1] = Cell::Number(number.ok_or_else(malformed)?);
+            row[0] = Cell::Time(time_ns(point.time_s).ok_or_else(malformed)?);
+            row[1] = Cell::Number(point.text.parse().ok().ok_or_else(malformed)?);
             export.add(&row)?;
         }
     }
@@ -78,8 +74,8 @@ fn columns(label_names: &BTreeSet<&str>) -> Vec<Column> {
     clippy::cast_possible_truncation,
     reason = "the cast saturates, and the product is checked"
 )]
-fn time_ns(seconds: &Value) -> Option<i64> {
-    ((seconds.as_f64()? * 1000.0).round() as i64).checked_mul(1_000_000)
+fn time_ns(seconds: f64) -> Option<i64> {
+    ((seconds * 1000.0).round() as i64).checked_mul(1_000_000)
 }
 
 const DEFAULT_POINTS: u64 = 1000;

@@ -4,12 +4,14 @@ use crate::ask::PollingClient;
 use crate::error::CliError;
 use crate::output::complain;
 use crate::progress::draw;
+use crate::query_answer::ApiAnswer;
+use crate::request_error::RequestError;
 use serde::Deserialize;
-use serde_json::Value;
 use std::ops::RangeInclusive;
 use std::sync::mpsc::Receiver;
 use std::time::Duration;
-use strobe_formats::remote_write::{WriteTally, compress};
+use strobe_broker::api::TYPED_REFUSAL_QUERY;
+use strobe_formats::remote_write::compress;
 use strobe_wire::back_off::BackOff;
 use strobe_wire::message::ApiRequest;
 
@@ -45,8 +47,11 @@ impl ImportConflicts {
 
     /// A token that may only write gets no answer. The import goes on without.
     fn find(client: &PollingClient<'_>, write: &ApiRequest) -> Self {
-        let request =
-            ApiRequest { path: "/api/strobe/v1/store/conflicts".to_owned(), ..write.clone() };
+        let request = ApiRequest {
+            path: "/api/strobe/v1/store/conflicts".to_owned(),
+            query: String::new(),
+            ..write.clone()
+        };
         let answer = match client.send(request) {
             Err(why) if !why.is_temporary() => {
                 return Self { doubt: Some(why.to_string()), is_refused: true, ..Self::default() };
@@ -76,11 +81,10 @@ pub(super) fn may_have_samples(client: &PollingClient<'_>, times: &RangeInclusiv
         query: format!("start={start_s}&end={end_s}&limit=1"),
         ..ApiRequest::default()
     };
-    let answer =
-        client.send(request).ok().and_then(|text| serde_json::from_str::<Value>(&text).ok());
-    answer.is_none_or(|it| {
-        it["data"].as_array().is_none_or(|names| !names.is_empty()) || it["warnings"].is_array()
-    })
+    let answer = client
+        .send(request)
+        .and_then(|text| crate::client::parse_answer::<ApiAnswer<Vec<String>>>(&text));
+    answer.ok().is_none_or(|names| !names.data.is_empty() || !names.warnings.is_empty())
 }
 
 pub(super) fn upload(
@@ -93,6 +97,7 @@ pub(super) fn upload(
         let request = ApiRequest {
             method: "POST".to_owned(),
             path: "/api/v1/write".to_owned(),
+            query: TYPED_REFUSAL_QUERY.to_owned(),
             content_type: "application/x-protobuf".to_owned(),
             body: compress(&message),
             ..ApiRequest::default()
@@ -101,10 +106,10 @@ pub(super) fn upload(
             refusals.conflicts.add(ImportConflicts::find(client, &request));
         }
         if let Err(why) = send_with_retries(client, &request) {
-            match WriteTally::refused_in(&why.to_string()) {
-                0 => return Err(why),
-                samples => refusals.samples += samples,
-            }
+            let Some(RequestError::SamplesRefused { samples, .. }) = why.request() else {
+                return Err(why);
+            };
+            refusals.samples += samples;
             refusals.first.get_or_insert_with(|| why.to_string());
         }
     }

@@ -34,15 +34,19 @@ impl<'a> LogApi<'a> {
         path: &str,
         params: &RequestParams,
     ) -> Result<T, CliError> {
-        decode(&crate::ask::call(self.to, "GET", path, &params.0).map_err(explain)?)
+        parse_answer(&crate::ask::call(self.to, "GET", path, &params.0).map_err(explain)?)
     }
 
-    pub(super) fn post(&self, path: &str, params: RequestParams) -> Result<Value, CliError> {
+    pub(super) fn post<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        params: RequestParams,
+    ) -> Result<T, CliError> {
         parse_answer(&self.post_text(path, params)?)
     }
 
     pub(super) fn page(&self, params: RequestParams) -> Result<LinePage, CliError> {
-        decode(&self.post_text("/api/strobe/v1/logs/lines", params)?)
+        self.post("/api/strobe/v1/logs/lines", params)
     }
 
     /// Returns the context of the first few of `lines`: at least one, and as many as fit into a response.
@@ -60,7 +64,7 @@ impl<'a> LogApi<'a> {
 
         let path = "/api/strobe/v1/logs/context";
         let text = crate::ask::call_with_body(self.to, "POST", path, "", &body.to_string())?;
-        Some(decode::<ContextList>(&text)?.contexts)
+        Some(parse_answer::<ContextList>(&text)?.contexts)
             .filter(|contexts| !contexts.is_empty())
             .ok_or(CliError::AnswerLacks("context"))
     }
@@ -77,10 +81,10 @@ impl<'a> LogApi<'a> {
             body: RequestParams::of_query(query).with("cursor", cursor).0.into_bytes(),
             ..ApiRequest::default()
         };
-        decode(&self.polls.send(request)?)
+        parse_answer(&self.polls.send(request)?)
     }
 
-    fn post_text(&self, path: &str, params: RequestParams) -> Result<String, CliError> {
+    pub(super) fn post_text(&self, path: &str, params: RequestParams) -> Result<String, CliError> {
         post_form(self.to, path, params.0).map_err(explain)
     }
 }
@@ -104,10 +108,6 @@ impl RequestParams {
         let ns = ns.max(0);
         self.with(name, &format!("{}.{:09}", ns / 1_000_000_000, ns % 1_000_000_000))
     }
-}
-
-fn decode<T: DeserializeOwned>(text: &str) -> Result<T, CliError> {
-    serde_json::from_str(text).map_err(CliError::MalformedAnswer)
 }
 
 fn explain(why: CliError) -> CliError {

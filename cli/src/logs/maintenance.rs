@@ -2,14 +2,14 @@
 
 use super::api::{LogApi, RequestParams};
 use super::time_range::{format_time, now_ns, parse_time};
-use crate::client::cell;
 use crate::error::CliError;
 use crate::output::print;
 use crate::query::print_warnings;
-use serde::Deserialize;
+use crate::query_answer::ApiAnswer;
 use std::io::{self, IsTerminal};
 use std::ops::Range;
 use std::time::Duration;
+use strobe_broker::answers::{CompactionStatus, CompactionTicket, LogDeletionReceipt};
 use strobe_logql::syntax::ast::{LogExpr, LogQlExpr};
 use strobe_logql::syntax::parse;
 use strobe_wire::program::complain;
@@ -29,18 +29,10 @@ pub(super) struct DeleteArgs {
     yes: bool,
 }
 
-#[derive(Deserialize)]
-struct CompactionStatus {
-    is_done: bool,
-    bytes: u64,
-    entries: u64,
-    error: Option<String>,
-}
-
 #[expect(clippy::disallowed_methods, reason = "a command that waits for the broker")]
 pub(super) fn compact(api: &LogApi<'_>) -> Result<(), CliError> {
-    let started = api.post(COMPACT_PATH, RequestParams::default())?;
-    let params = RequestParams::default().with("ticket", &cell(&started["ticket"]));
+    let CompactionTicket { ticket } = api.post(COMPACT_PATH, RequestParams::default())?;
+    let params = RequestParams::default().with_number("ticket", ticket);
     loop {
         match api.get(COMPACT_PATH, &params)? {
             CompactionStatus { error: Some(why), .. } => {
@@ -81,10 +73,10 @@ pub(super) fn delete(api: &LogApi<'_>, args: &DeleteArgs) -> Result<(), CliError
     let params = RequestParams::of_query(&args.selector)
         .with_seconds("start", range.start)
         .with_seconds("end", range.end);
-    let outcome = api.post("/api/strobe/v1/logs/delete", params)?;
-    print(&format!("Deleted {what} (request {}).", cell(&outcome["id"])));
+    let outcome: LogDeletionReceipt = api.post("/api/strobe/v1/logs/delete", params)?;
+    print(&format!("Deleted {what} (request {}).", outcome.id));
     complain(DERIVED_TEXT);
-    print_warnings(&outcome);
+    print_warnings(&outcome.warnings);
     Ok(())
 }
 
@@ -93,9 +85,8 @@ fn count(api: &LogApi<'_>, log: &LogExpr, range: &Range<i64>) -> Option<String> 
     // A range of LogQL includes its end and not its start.
     let query = format!("sum(count_over_time({log} [{}ns]))", range.end - range.start);
     let params = RequestParams::of_query(&query).with_seconds("time", range.end - 1);
-    let answer = api.post("/loki/api/v1/query", params).ok()?;
-    let count = answer["data"]["result"][0]["value"][1].as_str().unwrap_or("0");
-    answer["warnings"][0].is_null().then(|| count.to_owned())
+    let answer: ApiAnswer = api.post("/loki/api/v1/query", params).ok()?;
+    answer.warnings.is_empty().then(|| answer.data.total().to_owned())
 }
 
 fn confirm(question: &str) -> Result<(), CliError> {

@@ -2,10 +2,10 @@
 
 use super::api::{LogApi, RequestParams};
 use crate::ask::BrokerTarget;
-use crate::client::{cell, items};
 use crate::error::CliError;
 use crate::output::{complain, print, table};
 use crate::query::print_warnings;
+use crate::query_answer::ApiAnswer;
 use crate::settings::state_dir;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
@@ -85,15 +85,16 @@ fn local_rows(to: &BrokerTarget) -> Result<Option<Vec<Vec<String>>>, CliError> {
 fn fleet_rows(api: &LogApi<'_>) -> Result<Vec<Vec<String>>, CliError> {
     let names = FLEET_COLUMNS.map(|[_, name]| name);
     let query = RequestParams::of_query(&format!("{{__name__=~\"{}\"}}", names.join("|")));
-    let answer: Value = api.get("/api/v1/query", &query)?;
-    print_warnings(&answer);
+    let answer: ApiAnswer = api.get("/api/v1/query", &query)?;
+    print_warnings(&answer.warnings);
 
     let mut rows = BTreeMap::<[String; 2], [String; FLEET_COLUMNS.len()]>::new();
-    for series in items(&answer["data"]["result"]) {
-        let labels = &series["metric"];
-        if let Some(column) = names.iter().position(|name| labels["__name__"] == *name) {
-            rows.entry(["instance", "input"].map(|name| cell(&labels[name]))).or_default()
-                [column] = cell(&series["value"][1]);
+    for series in answer.data.series() {
+        if let Some(column) = names.iter().position(|name| series.label("__name__") == *name) {
+            let row = rows
+                .entry(["instance", "input"].map(|name| series.label(name).to_owned()))
+                .or_default();
+            series.value_text().clone_into(&mut row[column]);
         }
     }
     Ok(rows.into_iter().map(|(names, values)| names.into_iter().chain(values).collect()).collect())

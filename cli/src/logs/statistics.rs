@@ -3,11 +3,11 @@
 use super::api::{LogApi, RequestParams};
 use super::line_query;
 use super::time_range::{TimeArgs, now_ns};
-use crate::client::{cell, items};
+use crate::client::parse_answer;
 use crate::error::CliError;
 use crate::output::{complain, print};
 use crate::query::print_warnings;
-use serde_json::Value;
+use strobe_broker::answers::{LogPattern, LogPatternList, LogTopList};
 use strobe_wire::foreign;
 
 #[derive(Debug, clap::Args)]
@@ -54,52 +54,52 @@ pub(super) fn top(api: &LogApi<'_>, args: &LogTopArgs) -> Result<(), CliError> {
 }
 
 pub(super) fn patterns(api: &LogApi<'_>, request: SummaryRequest<'_>) -> Result<(), CliError> {
-    let answer = api.post("/api/strobe/v1/logs/patterns", request.params()?)?;
-    let listed = items(&answer["patterns"]);
-    let service = |pattern: &Value| foreign::line(&cell(&pattern["service_name"])).to_string();
+    let body = api.post_text("/api/strobe/v1/logs/patterns", request.params()?)?;
+    let LogPatternList { patterns, pattern_count, lines, warnings, .. } = parse_answer(&body)?;
+    let service = |pattern: &LogPattern| foreign::line(&pattern.service_name).to_string();
     let width =
-        listed.iter().map(|it| service(it).chars().count()).fold("SERVICE".len(), usize::max);
+        patterns.iter().map(|it| service(it).chars().count()).fold("SERVICE".len(), usize::max);
 
-    let rows = listed.iter().map(|pattern| {
-        let text = cell(&pattern["pattern"]);
-        let counts = counts(&pattern["lines"], &answer);
+    let rows = patterns.iter().map(|pattern| {
         format!(
-            "{counts}  {:16}  {:width$}  {}",
-            foreign::line(&cell(&pattern["id"])),
+            "{}  {:16}  {:width$}  {}",
+            counts(pattern.lines, lines),
+            foreign::line(&pattern.id),
             service(pattern),
-            foreign::line(&text)
+            foreign::line(&pattern.pattern)
         )
     });
-    request.print(&answer, &format!("{:16}  {:width$}  PATTERN", "ID", "SERVICE"), rows.collect());
-    if answer["pattern_count"].as_u64().is_some_and(|count| count > listed.len() as u64) {
+    request.print(&body, &format!("{:16}  {:width$}  PATTERN", "ID", "SERVICE"), rows.collect());
+    print_warnings(&warnings);
+    if pattern_count > patterns.len() {
         complain(&format!(
-            "These are the {} most frequent of {} patterns.",
-            listed.len(),
-            answer["pattern_count"]
+            "These are the {} most frequent of {pattern_count} patterns.",
+            patterns.len()
         ));
     }
     Ok(())
 }
 
 fn values(api: &LogApi<'_>, field: &str, request: SummaryRequest<'_>) -> Result<(), CliError> {
-    let answer = api.post("/api/strobe/v1/logs/top", request.params()?.with("field", field))?;
-    let listed = items(&answer["values"]);
-    let rows = listed.iter().map(|it| {
-        format!("{}  {}", counts(&it["lines"], &answer), foreign::line(&cell(&it["value"])))
-    });
-    request.print(&answer, &field.to_uppercase(), rows.collect());
+    let body = api.post_text("/api/strobe/v1/logs/top", request.params()?.with("field", field))?;
+    let answer: LogTopList = parse_answer(&body)?;
+    let listed = &answer.values;
+    let rows = listed
+        .iter()
+        .map(|it| format!("{}  {}", counts(it.lines, answer.lines), foreign::line(&it.value)));
+    request.print(&body, &field.to_uppercase(), rows.collect());
+    print_warnings(&answer.warnings);
 
-    let missed_max =
-        listed.iter().filter_map(|it| it["missed_lines_max"].as_u64()).max().unwrap_or(0);
-    match answer["value_count"].as_u64() {
-        Some(count) if count > listed.len() as u64 => {
+    let missed_max = listed.iter().map(|it| it.missed_lines_max).max().unwrap_or(0);
+    match answer.value_count {
+        Some(count) if count > listed.len() => {
             complain(&format!("These are the {} most frequent of {count} values.", listed.len()));
         }
         Some(_) => {}
         None => complain(&format!(
             "There are too many values to count them all. A count may be up to {missed_max} too low, and no other \
              value has more than {} lines.",
-            answer["unlisted_lines_max"]
+            answer.unlisted_lines_max
         )),
     }
     Ok(())
@@ -114,9 +114,9 @@ impl SummaryRequest<'_> {
             .with_number("limit", self.limit))
     }
 
-    fn print(self, answer: &Value, titles: &str, mut rows: Vec<String>) {
+    fn print(self, body: &str, titles: &str, mut rows: Vec<String>) {
         if self.is_json {
-            print(&answer.to_string());
+            print(body);
         } else if rows.is_empty() {
             complain(
                 "Nothing to count. Check the arguments, or try a longer range, such as --since 1d.",
@@ -125,12 +125,10 @@ impl SummaryRequest<'_> {
             rows.insert(0, format!("{:>10}  {:>6}  {titles}", "LINES", "SHARE"));
             print(&rows.join("\n"));
         }
-        print_warnings(answer);
     }
 }
 
 /// Returns the columns of a number of lines and of its share.
-fn counts(lines: &Value, answer: &Value) -> String {
-    let share = lines.as_f64().unwrap_or(0.0) / answer["lines"].as_f64().unwrap_or(0.0).max(1.0);
-    format!("{:>10}  {:>5.1}%", lines.as_u64().unwrap_or(0), 100.0 * share)
+fn counts(lines: u64, all_lines: u64) -> String {
+    format!("{lines:>10}  {:>5.1}%", 100.0 * lines as f64 / all_lines.max(1) as f64)
 }

@@ -1,19 +1,15 @@
 //! Looks up the hosts that a rule is about.
 
-use crate::ask::{BrokerTarget, call, percent_encode};
-use crate::client::{cell, items, parse_answer};
+use crate::ask::BrokerTarget;
 use crate::error::CliError;
 use crate::output::complain;
+use crate::query_answer::query_now;
 use serde_json::json;
 
 /// Returns the hosts for which an expression has a series now.
 pub(super) fn hosts_with(to: &BrokerTarget, promql: &str) -> Result<Vec<String>, CliError> {
-    let query = format!("query={}", percent_encode(&format!("group by (instance) ({promql})")));
-    let answer: serde_json::Value = parse_answer(&call(to, "GET", "/api/v1/query", &query)?)?;
-    Ok(items(&answer["data"]["result"])
-        .iter()
-        .map(|series| cell(&series["metric"]["instance"]))
-        .collect())
+    let answer = query_now(to, &format!("group by (instance) ({promql})"))?;
+    Ok(answer.data.series().iter().map(|series| series.label("instance").to_owned()).collect())
 }
 
 /// Such a name is probably mistyped, but may be that of a host that is still to come.

@@ -2,10 +2,11 @@
 
 use super::apply::print_warnings;
 use crate::ask::{BrokerTarget, call};
-use crate::client::{cell, items, parse_answer};
+use crate::client::{parse_answer, word};
 use crate::error::CliError;
 use crate::output::table;
-use serde_json::Value;
+use serde::Deserialize;
+use strobe_broker::answers::{ListedRuleKind, ListedRuleState};
 use strobe_rules::duration::format_ms;
 
 /// `strobe rules list`.
@@ -18,17 +19,45 @@ pub(crate) struct RuleListArgs {
     json: bool,
 }
 
+/// The part of the broker's answer that the table shows. The broker's own type borrows its rules.
+#[derive(Deserialize)]
+struct RuleTable {
+    warnings: Vec<String>,
+    groups: Vec<RuleTableGroup>,
+}
+
+#[derive(Deserialize)]
+struct RuleTableGroup {
+    file: String,
+    name: String,
+    interval_ms: i64,
+    missed_rounds: i64,
+    rules: Vec<RuleTableRow>,
+}
+
+#[derive(Deserialize)]
+struct RuleTableRow {
+    name: String,
+    kind: ListedRuleKind,
+    state: ListedRuleState,
+    error: Option<String>,
+    unknown_reason: Option<String>,
+    firing: usize,
+    pending: usize,
+    unknown: usize,
+}
+
 pub(super) fn run(args: &RuleListArgs) -> Result<String, CliError> {
     let body = call(&args.to, "GET", "/api/strobe/v1/rules", "")?;
     if args.json {
         return Ok(body);
     }
 
-    let answer: Value = parse_answer(&body)?;
-    print_warnings(&Vec::from_iter(items(&answer["warnings"]).iter().map(cell)));
+    let answer: RuleTable = parse_answer(&body)?;
+    print_warnings(&answer.warnings);
     let mut rows = Vec::new();
-    for group in answer["groups"].as_array().into_iter().flatten() {
-        rows.extend(group["rules"].as_array().into_iter().flatten().map(|rule| row(group, rule)));
+    for group in &answer.groups {
+        rows.extend(group.rules.iter().map(|rule| row(group, rule)));
     }
 
     if rows.is_empty() {
@@ -37,27 +66,27 @@ pub(super) fn run(args: &RuleListArgs) -> Result<String, CliError> {
     Ok(table(&["FILE", "GROUP", "INTERVAL", "RULE", "STATE", "DETAILS"], &rows))
 }
 
-fn row(group: &Value, rule: &Value) -> Vec<String> {
-    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let mut every = format_ms(group["interval_ms"].as_i64().unwrap_or(0));
-    if group["missed_rounds"] != 0 {
-        every += &format!(" ({} missed)", group["missed_rounds"]);
+fn row(group: &RuleTableGroup, rule: &RuleTableRow) -> Vec<String> {
+    let mut every = format_ms(group.interval_ms);
+    if group.missed_rounds != 0 {
+        every = format!("{every} ({} missed)", group.missed_rounds);
     }
 
     // A recording rule never has alerts, and "inactive" would read as if it did not run.
-    let is_recording = rule["kind"] == "recording" && rule["state"] == "inactive";
-    let state = text(&rule[if is_recording { "kind" } else { "state" }]);
+    let state = match (&rule.kind, &rule.state) {
+        (ListedRuleKind::Recording, ListedRuleState::Inactive) => word(&rule.kind),
+        _ => word(&rule.state),
+    };
 
-    let counts = ["firing", "pending", "unknown"].into_iter().filter(|key| rule[key] != 0);
-    let mut details: Vec<_> = counts.map(|key| format!("{} {key}", rule[key])).collect();
-    details.extend(
-        rule["error"].as_str().or_else(|| rule["unknown_reason"].as_str()).map(str::to_owned),
-    );
+    let counts = [(rule.firing, "firing"), (rule.pending, "pending"), (rule.unknown, "unknown")];
+    let counts = counts.into_iter().filter(|(count, _)| *count != 0);
+    let mut details: Vec<_> = counts.map(|(count, what)| format!("{count} {what}")).collect();
+    details.extend(rule.error.clone().or_else(|| rule.unknown_reason.clone()));
     vec![
-        text(&group["file"]),
-        text(&group["name"]),
+        group.file.clone(),
+        group.name.clone(),
         every,
-        text(&rule["name"]),
+        rule.name.clone(),
         state,
         details.join(", "),
     ]

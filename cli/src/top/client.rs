@@ -1,12 +1,13 @@
 //! Fetches what a screen needs from the broker.
 
-use super::figures::{self, HistoryTerms, InstantVector};
+use super::figures::{self, HistoryTerms, ranked};
 use super::model::{
     AlertRow, DataRequest, DataSnapshot, FleetRow, HostDetails, HostListing, LogRow, NamedValue,
     ScreenData,
 };
 use crate::ask::{PollingClient, percent_encode};
 use crate::error::CliError;
+use crate::query_answer::{ApiAnswer, QueryResult};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde::Deserialize;
@@ -65,14 +66,6 @@ struct AlertGroup {
     alerts: Vec<AlertRow>,
 }
 
-/// A response in the format of Prometheus's API.
-#[derive(Deserialize)]
-struct DataEnvelope<T> {
-    data: T,
-    #[serde(default)]
-    warnings: Vec<String>,
-}
-
 impl<'a> TopClient<'a> {
     pub(super) fn new(broker: PollingClient<'a>) -> Self {
         let slow = SlowData::default();
@@ -119,17 +112,17 @@ impl<'a> TopClient<'a> {
         match request {
             DataRequest::Fleet => {
                 let query = figures::file_system_query("", "instance");
-                slow.file_systems = self.query(&query)?.ranked(&["instance"]);
+                slow.file_systems = ranked(&self.query(&query)?, &["instance"]);
             }
             DataRequest::Host { instance } => {
                 let matcher = format!("instance={}", Value::from(instance.as_str()));
                 let query = figures::file_system_query(&matcher, "mountpoint");
-                slow.file_systems = self.query(&query)?.ranked(&["mountpoint"]);
+                slow.file_systems = ranked(&self.query(&query)?, &["mountpoint"]);
 
                 // A throttled collector has a sample only every 80 s. `and` leaves out the processes that have ended.
                 let seconds = format!("strobe_process_cpu_seconds_total{{{matcher}}}");
                 let query = format!("irate({seconds}[3m]) and {seconds}");
-                slow.processes = self.query(&query)?.ranked(&["comm", "pid"]);
+                slow.processes = ranked(&self.query(&query)?, &["comm", "pid"]);
             }
             DataRequest::Alerts | DataRequest::Logs { .. } => {}
         }
@@ -208,14 +201,14 @@ impl<'a> TopClient<'a> {
     }
 
     fn history(&mut self, request: &Value) -> Result<HistoryTerms, CliError> {
-        let answer: DataEnvelope<_> =
+        let answer: ApiAnswer<_> =
             self.post("/api/strobe/v1/history", "application/json", request.to_string())?;
         self.note(answer.warnings);
         Ok(answer.data)
     }
 
-    fn query(&mut self, promql: &str) -> Result<InstantVector, CliError> {
-        let answer: DataEnvelope<_> =
+    fn query(&mut self, promql: &str) -> Result<QueryResult, CliError> {
+        let answer: ApiAnswer<_> =
             self.get("/api/v1/query", format!("query={}", percent_encode(promql)))?;
         self.note(answer.warnings);
         Ok(answer.data)

@@ -1,6 +1,7 @@
 //! The figures of hosts. They come from the route that the dashboard's charts use, so that both agree.
 
 use super::model::{FigureUnit, FleetRow, HostListing, HostTrend, NamedValue, current};
+use crate::query_answer::{QueryResult, ResultSeries};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -10,19 +11,6 @@ use strobe_broker::dashboard::devices::FILESYSTEMS_SHOWN;
 #[derive(Deserialize)]
 pub(super) struct HistoryTerms {
     terms: Vec<BTreeMap<String, Vec<Option<f64>>>>,
-}
-
-/// The result of an instant query.
-#[derive(Deserialize)]
-pub(super) struct InstantVector {
-    result: Vec<InstantSample>,
-}
-
-#[derive(Deserialize)]
-struct InstantSample {
-    metric: BTreeMap<String, String>,
-    /// The time and the value.
-    value: [Value; 2],
 }
 
 /// The terms of a request, in its order.
@@ -148,22 +136,20 @@ impl HistoryTerms {
     }
 }
 
-impl InstantVector {
-    /// Names each value by `labels`, and returns the largest first. File systems in memory are left out.
-    pub(super) fn ranked(&self, labels: &[&str]) -> Vec<NamedValue> {
-        let is_shown = |sample: &&InstantSample| {
-            sample.metric.get("fstype").is_none_or(|fstype| FILESYSTEMS_SHOWN.takes(fstype))
-        };
-        let values = self.result.iter().filter(is_shown).filter_map(|sample| {
-            let value = sample.value[1].as_str()?.parse().ok().filter(|it: &f64| it.is_finite())?;
-            let words = labels.iter().filter_map(|label| Some(sample.metric.get(*label)?.as_str()));
-            Some(NamedValue { name: Vec::from_iter(words).join(" "), value })
-        });
+/// Names each value by `labels`, and returns the largest first. File systems in memory are left out.
+pub(super) fn ranked(result: &QueryResult, labels: &[&str]) -> Vec<NamedValue> {
+    let is_shown = |sample: &&ResultSeries| {
+        sample.labels.get("fstype").is_none_or(|fstype| FILESYSTEMS_SHOWN.takes(fstype))
+    };
+    let values = result.series().iter().filter(is_shown).filter_map(|sample| {
+        let value = sample.value_text().parse().ok().filter(|it: &f64| it.is_finite())?;
+        let words = labels.iter().filter_map(|label| Some(sample.labels.get(*label)?.as_str()));
+        Some(NamedValue { name: Vec::from_iter(words).join(" "), value })
+    });
 
-        let mut values = Vec::from_iter(values);
-        values.sort_by(|a, b| b.value.total_cmp(&a.value).then_with(|| a.name.cmp(&b.name)));
-        values
-    }
+    let mut values = Vec::from_iter(values);
+    values.sort_by(|a, b| b.value.total_cmp(&a.value).then_with(|| a.name.cmp(&b.name)));
+    values
 }
 
 const TREND_POINTS: i64 = 120;

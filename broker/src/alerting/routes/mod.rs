@@ -19,7 +19,7 @@ pub(crate) mod rehearsal;
 pub(crate) mod rule_explanation;
 pub(crate) mod rule_lists;
 pub(crate) mod rule_selection;
-mod rule_status;
+pub(crate) mod rule_status;
 mod ruler;
 pub(crate) mod rules;
 mod selection;

@@ -8,7 +8,7 @@ use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
 use crate::http::response;
 use schemars::JsonSchema;
-use serde::{Serialize, Serializer};
+use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
@@ -77,16 +77,18 @@ struct WrittenRule<'a> {
     is_limited: bool,
 }
 
-#[derive(Serialize, JsonSchema)]
+/// Whether a rule alerts or records.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-enum ListedRuleKind {
+pub enum ListedRuleKind {
     Alerting,
     Recording,
 }
 
-#[derive(Serialize, JsonSchema)]
+/// The most urgent state among a rule's alerts.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-enum ListedRuleState {
+pub enum ListedRuleState {
     Firing,
     Unknown,
     Inactive,

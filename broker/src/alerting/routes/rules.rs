@@ -30,6 +30,8 @@ pub struct CompiledRule {
     pub chart_expression: String,
     pub threshold: Option<f64>,
     pub warnings: Vec<String>,
+    /// The one of `warnings` that says that the rule matches no series, if it does not.
+    pub missing_data: Option<String>,
 }
 
 /// The text of a rule file.
@@ -80,6 +82,7 @@ pub(crate) fn compile(
     let first_alert = file.rules().min_by_key(|rule| rule.kind != RuleKind::Alerting);
     let rule = first_alert.ok_or_else(|| ServiceError::invalid("the file has no rule"))?;
 
+    let missing_data = missing_data_warning(call, rule);
     Ok(Json(CompiledRule {
         yaml,
         file: file_name(&rule.name),
@@ -90,8 +93,9 @@ pub(crate) fn compile(
             .warnings
             .iter()
             .map(|warning| explain(warning))
-            .chain(missing_data_warning(call, rule))
+            .chain(missing_data.clone())
             .collect(),
+        missing_data,
     }))
 }
 

@@ -41,13 +41,18 @@ pub(crate) struct LogWriteLoop {
     logged: Option<String>,
     /// From when to when replies have kept waiting in vain for the copy on another broker.
     late_copies_ns: Option<RangeInclusive<i64>>,
+    /// Whether the job that was appended last must wait for the labeler.
+    awaits_labels: bool,
 }
 
 /// Adds labels from a feature above this one to an agent's run.
 #[expect(clippy::type_complexity, reason = "this is its name")]
 pub(crate) struct RunLabeler(
-    pub(crate) Box<dyn FnMut(&mut LogRun) -> Result<(), LogReply> + Send + Sync>,
+    pub(crate) Box<dyn FnMut(&mut LogRun) -> Result<(), LabelsAwaited> + Send + Sync>,
 );
+
+/// A [`RunLabeler`] is not ready, just after a start. That is no failure to store, so it raises no finding.
+pub(crate) struct LabelsAwaited;
 
 impl LogWriteLoop {
     pub(crate) fn new(writer: LogWriter, ingest: LogIngest, settings: &LogSettings) -> Self {
@@ -67,6 +72,7 @@ impl LogWriteLoop {
             group_bytes: 0,
             logged: None,
             late_copies_ns: None,
+            awaits_labels: false,
         }
     }
 
@@ -109,6 +115,7 @@ impl LogWriteLoop {
             wants_seal |= is_seal;
             outcomes.push((
                 self.append(payload, now_ns),
+                std::mem::take(&mut self.awaits_labels),
                 Some(self.writer.finish_job()).filter(|_| !is_seal),
                 reply,
             ));
@@ -123,10 +130,12 @@ impl LogWriteLoop {
         }
         let committed = committed.map_err(|why| LogReply::Retry(why.to_string()));
 
-        for (appended, durability, reply) in outcomes {
+        for (appended, awaits_labels, durability, reply) in outcomes {
             let outcome =
                 appended.and_then(|()| committed.clone()).err().unwrap_or(LogReply::Stored);
-            self.report(&outcome);
+            if !awaits_labels {
+                self.report(&outcome);
+            }
             match (&outcome, durability) {
                 (LogReply::Stored, Some(class)) => self.writer.acknowledge(reply, class, now_ns),
                 _ => reply(outcome),
@@ -175,8 +184,11 @@ impl LogWriteLoop {
                 {
                     batch.runs = pipelines.process_for_host(batch.runs, host, &labels, now_ns)?;
                 }
-                if let Some(RunLabeler(label)) = &mut self.labeler {
-                    batch.runs.iter_mut().try_for_each(label)?;
+                if let Some(RunLabeler(label)) = &mut self.labeler
+                    && batch.runs.iter_mut().try_for_each(label).is_err()
+                {
+                    self.awaits_labels = true;
+                    return Err(LogReply::Retry("the broker is listing the pods".to_owned()));
                 }
                 batch.runs.iter_mut().for_each(|run| admit::attribute_to_host(run, host, &labels));
                 // A run that is over a limit does not keep the others from being stored.
@@ -381,7 +393,6 @@ impl LogWriteLoop {
     fn report(&mut self, outcome: &LogReply) {
         let (event, why) = match outcome {
             LogReply::Stored => return,
-            LogReply::Retry(why) if why == LABELS_AWAITED => return,
             LogReply::Retry(why) => (LogIngestEvent::Deferred, why),
             LogReply::Refused(why) => (LogIngestEvent::Malformed, why),
         };
@@ -402,9 +413,6 @@ impl fmt::Debug for LogWriteLoop {
         formatter.debug_struct("LogWriteLoop").finish_non_exhaustive()
     }
 }
-
-/// Why a [`RunLabeler`] asks for a retry just after a start. That is no failure to store, so it raises no finding.
-pub(crate) const LABELS_AWAITED: &str = "the broker is listing the pods";
 
 /// Only what can never be stored is refused, because a refusal makes the sender drop its entries.
 #[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]

@@ -8,21 +8,21 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Identifies a compaction.
-#[derive(Serialize, Deserialize, JsonSchema)]
-pub(super) struct CompactionTicket {
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct CompactionTicket {
     /// The number that starting the compaction returned.
-    ticket: u64,
+    pub ticket: u64,
 }
 
 /// The state of a compaction.
-#[derive(Serialize, JsonSchema)]
-pub(super) struct CompactionStatus {
-    is_done: bool,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct CompactionStatus {
+    pub is_done: bool,
     /// The size of this broker's logs on disk.
-    bytes: u64,
-    entries: u64,
+    pub bytes: u64,
+    pub entries: u64,
     /// Why it failed.
-    error: Option<String>,
+    pub error: Option<String>,
 }
 
 pub(super) fn start(

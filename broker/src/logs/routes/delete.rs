@@ -28,11 +28,11 @@ pub(super) struct CancelParams {
 }
 
 /// A deletion that has taken effect.
-#[derive(Serialize, JsonSchema)]
-pub(super) struct LogDeletionReceipt {
-    id: String,
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct LogDeletionReceipt {
+    pub id: String,
     /// The brokers that have yet to apply it.
-    warnings: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
 pub(super) fn delete(

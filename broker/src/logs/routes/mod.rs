@@ -1,7 +1,7 @@
 //! The routes of logs.
 
-mod compact;
-mod delete;
+pub(crate) mod compact;
+pub(crate) mod delete;
 mod handover;
 mod index;
 mod line_schemas;
@@ -16,6 +16,6 @@ mod push_client;
 mod push_rights;
 mod query;
 mod query_table;
-mod statistics;
+pub(crate) mod statistics;
 pub(crate) mod table;
 mod tail;

@@ -50,64 +50,66 @@ pub(super) struct TopParams {
 }
 
 /// The patterns of a query's lines.
-#[derive(Serialize, JsonSchema)]
-pub(super) struct LogPatternList {
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct LogPatternList {
     /// The most frequent first. A pattern is listed once for each service that has it.
-    patterns: Vec<LogPattern>,
+    pub patterns: Vec<LogPattern>,
     /// The number of patterns, including those beyond the limit.
-    pattern_count: usize,
+    pub pattern_count: usize,
     /// All matching lines.
-    lines: u64,
+    pub lines: u64,
     /// Those that are counted in no pattern, because there were too many patterns.
-    ungrouped_lines: u64,
+    pub ungrouped_lines: u64,
     /// When the first of `counts` begins, in Unix nanoseconds.
-    start_ns: String,
-    step_ns: i64,
+    pub start_ns: String,
+    pub step_ns: i64,
     /// Why lines may be missing.
-    warnings: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
-#[derive(Serialize, JsonSchema)]
-struct LogPattern {
+/// A pattern, and its lines in one service.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct LogPattern {
     /// A hash of `pattern`.
-    id: String,
+    pub id: String,
     /// The text, with `<_>` for what varies.
-    pattern: String,
+    pub pattern: String,
     /// The LogQL stage that keeps its lines.
-    filter: String,
-    service_name: String,
+    pub filter: String,
+    pub service_name: String,
     /// The highest level among its lines.
-    level: &'static str,
-    lines: u64,
+    pub level: String,
+    pub lines: u64,
     /// The lines in each step.
-    counts: Vec<u64>,
+    pub counts: Vec<u64>,
     /// The beginnings of up to 3 of its lines.
-    samples: Vec<String>,
+    pub samples: Vec<String>,
 }
 
 /// The most frequent values of a field.
-#[derive(Serialize, JsonSchema)]
-pub(super) struct LogTopList {
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct LogTopList {
     /// The most frequent first.
-    values: Vec<LogTopValue>,
+    pub values: Vec<LogTopValue>,
     /// The matching lines that have the field.
-    lines: u64,
+    pub lines: u64,
     /// The number of different values, or `null` if there were too many to count exactly.
-    value_count: Option<usize>,
+    pub value_count: Option<usize>,
     /// No value that is not listed has more lines than this.
-    unlisted_lines_max: u64,
+    pub unlisted_lines_max: u64,
     /// Why lines may be missing.
-    warnings: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
-#[derive(Serialize, JsonSchema)]
-struct LogTopValue {
+/// A value, and how many lines have it.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct LogTopValue {
     /// One of over 512 bytes is cut, and ends with an ellipsis.
-    value: String,
+    pub value: String,
     /// The lines that certainly have it.
-    lines: u64,
+    pub lines: u64,
     /// How many more may have it. 0 means that `lines` is exact.
-    missed_lines_max: u64,
+    pub missed_lines_max: u64,
 }
 
 pub(super) fn loki_patterns(
@@ -251,7 +253,7 @@ impl LogPattern {
             filter: pattern_filter(&summary.text),
             pattern: summary.text,
             service_name: summary.service,
-            level: summary.level.name(),
+            level: summary.level.name().to_owned(),
             lines: summary.lines,
             counts,
             samples: summary.samples,

@@ -10,6 +10,7 @@ use crate::http::requester::Requester;
 use crate::http::response::{self, JSON, text_with_status};
 use crate::metrics::MetricServices;
 use crate::metrics::remote_write::expanded_bytes_max;
+use crate::metrics::write_outcome::WriteOutcome;
 use crate::system::clock::wall_ms;
 use crate::system::request_memory::REQUEST_MEMORY;
 use serde_json::json;
@@ -28,22 +29,20 @@ pub(super) const WRITE_PARAMS: &[RouteParam] = &[
 ];
 
 pub(super) fn write(call: &ServiceCall<'_, MetricServices>) -> Result<ApiResponse, ServiceError> {
-    let text = |it: &ApiResponse| {
-        String::from_utf8_lossy(it.body.trim_ascii()).replace("remote-write: ", "")
-    };
     Ok(match store(call) {
-        Ok(stored) if stored.status == 204 => stored,
-        // These words tell Telegraf not to send the batch again.
-        Ok(partial) if partial.status == 400 => {
-            let why = text(&partial);
-            let advice = if why.contains("older than") {
+        Ok(WriteOutcome::Stored | WriteOutcome::Superseded) => response::no_content(),
+        Ok(WriteOutcome::Refused(refusal)) => {
+            let advice = if refusal.has_old_samples {
                 "; check `precision`, whose default is ns"
             } else {
                 ""
             };
-            failure(400, &format!("partial write: {why}{advice}"))
+
+            // These words tell Telegraf not to send the batch again.
+            failure(400, &format!("partial write: {}{advice}", refusal.text()))
         }
-        Ok(failed) | Err(failed) => failure(failed.status, &text(&failed)),
+        Ok(WriteOutcome::Failed(why)) => failure(503, &why),
+        Err(failed) => failure(failed.status, &String::from_utf8_lossy(failed.body.trim_ascii())),
     })
 }
 
@@ -70,7 +69,7 @@ pub(crate) fn requester_with_password(
     Some(requester.clone().with_authorization(Some(login)))
 }
 
-fn store(call: &ServiceCall<'_, MetricServices>) -> Result<ApiResponse, ApiResponse> {
+fn store(call: &ServiceCall<'_, MetricServices>) -> Result<WriteOutcome, ApiResponse> {
     let writes = &call.services.writes;
     check_loop(writes, call.requester)?;
     let database = call.form.optional("db").or_else(|| call.form.optional("bucket"));

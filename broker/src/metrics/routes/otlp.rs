@@ -8,12 +8,11 @@ use crate::http::pushed_body::{decompress, expand_within, is_json, refusal};
 use crate::http::response::{self, JSON, text_with_status};
 use crate::metrics::MetricServices;
 use crate::metrics::otlp_senders::NO_GRPC;
-use crate::metrics::remote_write::{
-    EXPANDED_BYTES_MAX, WriteTally, expanded_bytes_max, time_bounds,
-};
+use crate::metrics::remote_write::{EXPANDED_BYTES_MAX, expanded_bytes_max, time_bounds};
 use crate::metrics::series_intake::WriteOrigin;
 use crate::metrics::unnamed_processes::RequestProcesses;
-use crate::metrics::write_service::{WriteService, join_responses};
+use crate::metrics::write_outcome::{WriteOutcome, WriteRefusal};
+use crate::metrics::write_service::WriteService;
 use crate::system::clock::wall_ms;
 use crate::system::request_memory::REQUEST_MEMORY;
 use crate::system::threads::lock;
@@ -109,11 +108,11 @@ fn store(call: &ServiceCall<'_, MetricServices>) -> Result<Option<RejectedPoints
     }
     queries.mixed_series.record_ended(processes.handovers.take());
 
-    let responses = RefCell::new(Vec::new());
+    let outcomes = RefCell::new(Vec::new());
     let store_piece = |decoded: &mut OtlpMetrics| {
-        let response = store_messages(take_messages(decoded), writes, &origin);
-        let is_stored = matches!(response.status, 204 | 400);
-        responses.borrow_mut().push(response);
+        let outcome = store_messages(take_messages(decoded), writes, &origin);
+        let is_stored = !matches!(outcome, WriteOutcome::Failed(_));
+        outcomes.borrow_mut().push(outcome);
         if is_stored { Ok(()) } else { Err(PushError::TooLarge) }
     };
     if !is_whole || !collided.is_empty() {
@@ -124,26 +123,25 @@ fn store(call: &ServiceCall<'_, MetricServices>) -> Result<Option<RejectedPoints
 
         // It has been decoded before, so it only fails at a piece that was not stored.
         let again = request.decode(OtlpPolicy { collided, drain: &drain, ..policy });
-        decoded =
-            again.map_err(|why| responses.take().pop().unwrap_or_else(|| failure_of(&why)))?;
+        decoded = again.map_err(|why| {
+            outcomes.take().pop().map_or_else(|| failure_of(&why), |failed| failed.response())
+        })?;
     }
     drop(body);
     drop(store_piece(&mut decoded));
 
-    let stored = join_responses(responses.take().into_iter());
-    if !matches!(stored.status, 204 | 400) {
-        return Err(stored);
-    }
+    let refusal = match WriteOutcome::join(outcomes.take()) {
+        WriteOutcome::Stored | WriteOutcome::Superseded => WriteRefusal::default(),
+        WriteOutcome::Refused(refusal) => refusal,
+        failed @ WriteOutcome::Failed(_) => return Err(failed.response()),
+    };
 
     // The store counts samples, of which a histogram's point has several.
-    let refusal = String::from_utf8_lossy(stored.body.trim_ascii());
-    let refused_samples = WriteTally::refused_in(&refusal);
-    let count = decoded.rejected + decoded.points_with(refused_samples);
-    let refusal = (stored.status == 400).then(|| summarise(&refusal, refused_samples));
+    let count = decoded.rejected + decoded.points_with(refusal.samples);
     let why = decoded
         .first_rejection
         .into_iter()
-        .chain(refusal)
+        .chain(summarise(&refusal))
         .reduce(|first, second| format!("{first}; {second}"));
     Ok(why.map(|why| RejectedPoints { count, why }))
 }
@@ -190,21 +188,22 @@ fn store_messages(
     messages: OtlpMessages,
     writes: &WriteService,
     origin: &WriteOrigin,
-) -> ApiResponse {
+) -> WriteOutcome {
     let OtlpMessages { cumulative, deltas } = messages;
     let cumulative = cumulative.into_iter().map(|message| writes.route_message(&message, origin));
     let deltas = deltas.into_iter().map(|message| writes.route_deltas(&message, origin));
-    join_responses(cumulative.chain(deltas))
+    WriteOutcome::join(cumulative.chain(deltas))
 }
 
 /// Shortens the refusals of a request's messages, of which there may be hundreds, to their total and the first.
-fn summarise(refusals: &str, refused_samples: u64) -> String {
-    let refusals = refusals.replace("remote-write: ", "");
-    match refusals.split_once("; rejected ") {
-        Some((first, _)) => format!(
-            "rejected {refused_samples} samples in all; of one part of the request, {first}"
-        ),
-        None => refusals,
+fn summarise(refusal: &WriteRefusal) -> Option<String> {
+    match &refusal.reasons[..] {
+        [] => None,
+        [only] => Some(only.clone()),
+        [first, ..] => Some(format!(
+            "rejected {} samples in all; of one part of the request, {first}",
+            refusal.samples
+        )),
     }
 }
 

@@ -6,13 +6,12 @@ use crate::http::pushed_body;
 use crate::http::requester::Requester;
 use crate::http::response::{self, text_with_status};
 use crate::metrics::MetricServices;
-use crate::metrics::remote_write::{
-    BODY_BYTES_MAX, RemoteWriteError, WriteTally, expanded_bytes_max, time_bounds,
-};
+use crate::metrics::remote_write::{BODY_BYTES_MAX, expanded_bytes_max, time_bounds};
 use crate::metrics::series_intake::WriteOrigin;
 use crate::metrics::series_limits::SeriesSender;
 use crate::metrics::series_owners::{ForwardedWrite, PEER_DELTAS_PATH, unpack};
-use crate::metrics::write_service::{WriteService, join_responses};
+use crate::metrics::write_outcome::WriteOutcome;
+use crate::metrics::write_service::WriteService;
 use crate::system::clock::wall_ms;
 use crate::system::request_memory::{REQUEST_MEMORY, RequestMemory};
 use crate::system::threads::lock;
@@ -30,6 +29,13 @@ pub(crate) fn remote_write(
     if let Err(refusal) = check_loop(writes, requester) {
         return refusal;
     }
+    let respond = |outcome: WriteOutcome| {
+        if request.query == TYPED_REFUSAL_QUERY {
+            outcome.typed_response()
+        } else {
+            outcome.response()
+        }
+    };
     let mut origin = origin_of(requester);
     let mut store = |message| {
         let filtered = match &writes.pairs {
@@ -43,7 +49,7 @@ pub(crate) fn remote_write(
     let mut memory = REQUEST_MEMORY.lease();
     let message = match read_body(request, &mut memory) {
         Ok(message) if second_version::is_named_by(&request.content_type) => message,
-        Ok(message) => return store(message),
+        Ok(message) => return respond(store(message)),
         Err(refusal) => return refusal,
     };
 
@@ -68,23 +74,20 @@ pub(crate) fn remote_write(
         }
     };
     let unresolved = (sent.unresolved_series > 0).then(|| {
-        text_with_status(
-            400,
-            &format!(
-                "remote-write: skipped {} series whose labels are not pairs of symbols",
-                sent.unresolved_series
-            ),
-        )
+        WriteOutcome::malformed(format!(
+            "skipped {} series whose labels are not pairs of symbols",
+            sent.unresolved_series
+        ))
     });
     let mut counts = [0; 3];
-    let responses = sent.kinds.into_iter().zip(&mut counts).filter(|it| it.0.count > 0).map(
+    let outcomes = sent.kinds.into_iter().zip(&mut counts).filter(|it| it.0.count > 0).map(
         |(kind, written)| {
-            let response = join_responses(kind.messages.finish().into_iter().map(&mut store));
-            *written = kind.count.saturating_sub(refused_count(&response));
-            response
+            let outcome = WriteOutcome::join(kind.messages.finish().into_iter().map(&mut store));
+            *written = kind.count.saturating_sub(refused_count(&outcome));
+            outcome
         },
     );
-    let response = join_responses(responses.chain(unresolved));
+    let response = respond(WriteOutcome::join(outcomes.chain(unresolved)));
     let headers = WRITTEN_HEADERS.into_iter().zip(counts);
     effects
         .headers
@@ -133,11 +136,11 @@ pub(super) fn origin_of(requester: &Requester) -> WriteOrigin {
 }
 
 /// A histogram over a series limit or outside the sender's rights counts once for each of its series.
-fn refused_count(response: &ApiResponse) -> u64 {
-    match response.status {
-        ..300 => 0,
-        400 => WriteTally::refused_in(&String::from_utf8_lossy(&response.body)),
-        _ => u64::MAX,
+fn refused_count(outcome: &WriteOutcome) -> u64 {
+    match outcome {
+        WriteOutcome::Stored | WriteOutcome::Superseded => 0,
+        WriteOutcome::Refused(refusal) => refusal.samples,
+        WriteOutcome::Failed(_) => u64::MAX,
     }
 }
 
@@ -158,7 +161,8 @@ pub(super) fn read_body(
     }
     if !is_zstd {
         pushed_body::charge_parsing(memory, pushed_body::plain_length(&request.body))?;
-        return message_of(&request.body);
+        return decompress(&request.body, BODY_BYTES_MAX)
+            .map_err(|why| WriteOutcome::malformed(why).response());
     }
 
     let message = pushed_body::decompress(request, memory)?;
@@ -173,15 +177,16 @@ pub(super) fn read_body(
 
 /// Stores the part of a write that another broker has passed on. It is never passed on again.
 pub(crate) fn of_peer(call: &ServiceCall<'_, MetricServices>) -> Result<ApiResponse, ServiceError> {
-    let ForwardedWrite { origin, body } = unpack(&call.request.body)
+    let ForwardedWrite { origin, reads_typed_refusal, body } = unpack(&call.request.body)
         .ok_or_else(|| ServiceError::invalid("a forwarded write is malformed"))?;
-    Ok(message_of(body).map_or_else(
-        |refusal| refusal,
-        |message| match call.request.path.as_str() {
-            PEER_DELTAS_PATH => call.services.writes.store_deltas(&message, &origin),
-            _ => call.services.writes.store_message(&message, &origin),
-        },
-    ))
+    let outcome = match decompress(body, BODY_BYTES_MAX) {
+        Ok(message) if call.request.path == PEER_DELTAS_PATH => {
+            call.services.writes.store_deltas(&message, &origin)
+        }
+        Ok(message) => call.services.writes.store_message(&message, &origin),
+        Err(why) => WriteOutcome::malformed(why),
+    };
+    Ok(if reads_typed_refusal { outcome.typed_response() } else { outcome.response() })
 }
 
 /// Tells another broker when this one last accepted samples of an HA pair.
@@ -192,12 +197,10 @@ pub(crate) fn pair_activity(
     Ok(response::serialized(&pairs.and_then(|pairs| pairs.activity(&call.request.body))))
 }
 
-fn message_of(body: &[u8]) -> Result<Vec<u8>, ApiResponse> {
-    decompress(body, BODY_BYTES_MAX).map_err(|why| RemoteWriteError::from(why).response())
-}
-
 const EXPECTED_MEDIA: &str = "remote-write 1.0 or 2.0 (Content-Type: application/x-protobuf, Content-Encoding: snappy or zstd)";
 pub(crate) const WRITE_PATH: &str = "/api/v1/write";
+/// The query string with which `strobe import` asks for a refusal as JSON, with the number of samples.
+pub const TYPED_REFUSAL_QUERY: &str = "strobe_refusal=json";
 /// A sender of remote-write 2.0 takes a response without these for a failure.
 pub const WRITTEN_HEADERS: [&str; 3] = [
     "X-Prometheus-Remote-Write-Samples-Written",

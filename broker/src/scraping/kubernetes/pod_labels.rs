@@ -2,8 +2,7 @@
 
 use super::settings::KubeSettings;
 use super::watch::{ResourceWatch, WATCHES, WatchState, WatchedResource};
-use crate::logs::LogReply;
-use crate::logs::ingest::writer::{LABELS_AWAITED, RunLabeler};
+use crate::logs::ingest::writer::{LabelsAwaited, RunLabeler};
 use crate::settings::config::split_list;
 use crate::system::clock::monotonic;
 use crate::system::threads::lock;
@@ -77,7 +76,7 @@ pub(crate) fn problem() -> Option<String> {
 }
 
 impl PodLabels {
-    fn add_to(&mut self, run: &mut LogRun) -> Result<(), LogReply> {
+    fn add_to(&mut self, run: &mut LogRun) -> Result<(), LabelsAwaited> {
         let value =
             |name: &str| run.labels.iter().find(|it| it.name == name).map(|it| it.value.as_str());
         let [Some(namespace), Some(pod)] = ["namespace", "pod"].map(value) else { return Ok(()) };
@@ -91,7 +90,7 @@ impl PodLabels {
             self.logged_error.clone_from(&state.error);
         }
         if state.revision == 0 && monotonic() < self.first_list_deadline {
-            return Err(LogReply::Retry(LABELS_AWAITED.to_owned()));
+            return Err(LabelsAwaited);
         }
 
         let labels =

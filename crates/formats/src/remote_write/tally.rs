@@ -184,13 +184,6 @@ impl WriteTally {
         RefusalReason::ALL.into_iter().zip(counts).filter(|(_, count)| 0 < *count)
     }
 
-    /// Returns how many samples were refused, according to a text that has the `Display` of tallies in it.
-    #[must_use]
-    pub fn refused_in(text: &str) -> u64 {
-        let count = |rest: &str| rest.trim_start_matches("all ").split(' ').next()?.parse().ok();
-        text.split("remote-write: rejected ").skip(1).filter_map(count).fold(0, u64::saturating_add)
-    }
-
     /// Returns whether no sample was refused.
     #[must_use]
     pub fn is_whole(&self) -> bool {

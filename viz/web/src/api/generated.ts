@@ -2904,6 +2904,9 @@ export interface LogPatternList {
    */
   warnings: string[];
 }
+/**
+ * A pattern, and its lines in one service.
+ */
 export interface LogPattern {
   /**
    * The lines in each step.
@@ -2979,6 +2982,9 @@ export interface LogTopList {
    */
   warnings: string[];
 }
+/**
+ * A value, and how many lines have it.
+ */
 export interface LogTopValue {
   /**
    * The lines that certainly have it.
@@ -3065,6 +3071,9 @@ export interface ListedRule {
     [k: string]: unknown;
   };
   id: string;
+  /**
+   * Whether a rule alerts or records.
+   */
   kind: "alerting" | "recording";
   labels: LabelSet;
   /**
@@ -3073,6 +3082,9 @@ export interface ListedRule {
   meaning: string | null;
   name: string;
   pending: number;
+  /**
+   * The most urgent state among a rule's alerts.
+   */
   state: "firing" | "unknown" | "inactive" | "pending";
   threshold: number | null;
   unknown: number;
@@ -3143,6 +3155,10 @@ export interface CompiledRule {
    * A suggestion for the file's name.
    */
   file: string;
+  /**
+   * The one of `warnings` that says that the rule matches no series, if it does not.
+   */
+  missing_data: string | null;
   threshold: number | null;
   warnings: string[];
   yaml: string;

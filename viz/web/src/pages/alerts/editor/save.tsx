@@ -11,17 +11,16 @@ import { discardDraft, type EditorState, sourceOf } from "./state";
 /** `signal` is aborted when the page is left. */
 export async function saveRule(state: EditorState, isLongCheck: boolean, signal: AbortSignal): Promise<void> {
   const { original } = state;
-  const { yaml, file, warnings: compileWarnings } = await compile(sourceOf(state), signal);
+  const { yaml, file, missing_data: missingData } = await compile(sourceOf(state), signal);
   const save = async () => {
     await postJson("/api/strobe/v1/rules/save", { name: original?.name ?? file, yaml, create: !original });
     toast("Saved. The rule is now active.");
     leaveEditor();
   };
 
-  const unmatched = compileWarnings.filter((warning) => warning.includes("matches no series"));
   const warnings = [
     ...new Set([
-      ...unmatched,
+      ...(missingData === null ? [] : [missingData]),
       ...(await noiseWarnings(yaml, isLongCheck, signal)),
       ...(await conflictWarnings(original, signal)),
     ]),
