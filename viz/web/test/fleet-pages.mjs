@@ -222,8 +222,8 @@ test("a host is added with the copied command, compared with another, and retire
     await field(page, "Red Hat, Fedora").check();
     await sees(page, "dnf install -y ./strobe-agent-*.rpm");
     await field(page, "Foreground").check();
-    await sees(page, `strobe-agent --broker ${strobe.quic} --token`);
-    await sees(page, "--collector.process --collector.cgroup");
+    await sees(page, /^STROBE_TOKEN=\S+ strobe-agent /);
+    await sees(page, `strobe-agent --broker ${strobe.quic} --collector.process --collector.cgroup`);
     await sees(page, "Waiting for the host to report");
 
     const dir = join(strobe.state, "../new");
@@ -321,7 +321,7 @@ test("without sign-in, the dialogs show commands that do the same", async (t) =>
 
   const act = async (page) => {
     // Both had port 7801, whichever the broker listens on.
-    await sees(page, `strobe-agent --broker ${open.quic} --token TOKEN`);
+    await sees(page, `STROBE_TOKEN=TOKEN strobe-agent --broker ${open.quic}`);
     await press(page, "Add host");
     await sees(page, `--broker-listen 0.0.0.0:${open.quic.split(":")[1]}`);
     await field(page, "Without an agent").check();

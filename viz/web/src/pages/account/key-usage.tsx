@@ -17,7 +17,9 @@ export function KeyUsage({ isWriter, secret, needsCa }: KeyUsageProps) {
     `    authorization: {credentials: ${secret}}`,
     ...(needsCa ? ["    tls_config: {ca_file: authority.crt}"] : []),
   ];
-  const curl = `curl${needsCa ? " --cacert authority.crt" : ""} -H 'Authorization: Bearer ${secret}'`;
+
+  // Every local user can read curl's arguments. `echo` is built into the shell, so it starts no process.
+  const curl = `echo 'Authorization: Bearer ${secret}' | curl${needsCa ? " --cacert authority.crt" : ""} -H @-`;
 
   return (
     <>

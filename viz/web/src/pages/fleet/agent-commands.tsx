@@ -19,7 +19,10 @@ export function AgentCommands({ broker, token }: Enrolment): VNode {
   const [method, setMethod] = useState("deb");
   const [reportsProcesses, setReportsProcesses] = useState(true);
   const collectors = reportsProcesses ? PROCESS_COLLECTORS : [];
-  const flags = ["--broker", broker, "--token", token, ...collectors.map((name) => `--collector.${name}`)];
+  const flags = ["--broker", broker, ...collectors.map((name) => `--collector.${name}`)];
+
+  // Every local user can read a process's arguments, but not its environment.
+  const foregroundCommand = `STROBE_TOKEN=${shellCommand(token)} ${shellCommand("strobe-agent", ...flags)}`;
 
   return (
     <>
@@ -34,7 +37,7 @@ export function AgentCommands({ broker, token }: Enrolment): VNode {
       {method === "foreground" ? (
         <>
           <p>2. Run this on the host. The agent stops when you close the terminal.</p>
-          <Copyable text={shellCommand("strobe-agent", ...flags)} />
+          <Copyable text={foregroundCommand} />
         </>
       ) : (
         <>

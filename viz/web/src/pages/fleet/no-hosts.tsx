@@ -26,8 +26,8 @@ function FirstSteps(): VNode {
   return (
     <p class="note page-note">
       No host has reported yet. Run “{strobeCommand("token create")}” on the broker's machine. Then start an agent on
-      each host with “strobe-agent --broker {broker} --token TOKEN”. The host appears here within seconds, as does one
-      whose node_exporter is scraped.
+      each host with “STROBE_TOKEN=TOKEN strobe-agent --broker {broker}”. The host appears here within seconds, as does
+      one whose node_exporter is scraped.
     </p>
   );
 }
