@@ -1,13 +1,16 @@
 // The ways into the dashboard, each in real Chromium on a `strobe up` of its own: the first start with HTTPS, a
-// certificate that ends, a proxy's user, and single sign-on. Build the program first.
+// certificate that ends, a proxy's user, single sign-on, and accounts on loopback. Build the program first.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
+import { userInfo } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import {
   BEFORE_SIGN_IN,
+  confirm,
+  field,
   fill,
   follow,
   isOn,
@@ -20,6 +23,7 @@ import {
 import { checkAccessibility, launch, visitPage } from "./browser-kit.mjs";
 import { startProvider } from "./identity-provider.mjs";
 import { temporaryDir } from "./process-kit.mjs";
+import { startStrobe } from "./strobe-kit.mjs";
 
 const NARROW_AND_DARK = { viewport: { width: 360, height: 800 }, colorScheme: "dark" };
 
@@ -36,13 +40,21 @@ async function start(t, ...args) {
   return strobe;
 }
 
+/** With the default for `--sign-in`. */
+async function startOpen(t) {
+  const strobe = await startStrobe({ args: ["--no-agent", "--default-rules", "false"] });
+  t.after(strobe.stop);
+  const localLink = async () => /#\/local-sign-in\S+/.exec(await strobe.command("user", "link", "--browser"))[0];
+  return { ...strobe, localLink };
+}
+
 function visit(strobe, path, act, { browser = kit.browser, ...options } = {}) {
   return visitPage(browser, path, act, { at: strobe.url, tolerate: BEFORE_SIGN_IN, ...options });
 }
 
 const isLive = (page) => page.locator("#connection[data-state=open]").waitFor();
 
-test("a newcomer trusts the authority, and the printed link makes the first administrator once", async (t) => {
+test("a newcomer trusts the authority, and the setup link makes the first administrator once", async (t) => {
   const strobe = await start(t, "--https", "always");
   const authority = join(temporaryDir(), "authority.crt");
   await assert.rejects(
@@ -173,4 +185,108 @@ test("single sign-on returns to the page that was asked for, and says why it ref
     assert.equal(await page.getByText("Change password").count(), 0);
   };
   await visit(strobe, path, admitted, options);
+});
+
+test("where sign-in is optional, an account from the Users page signs in and gets its own rights", async (t) => {
+  const strobe = await startOpen(t);
+  await strobe.fire([
+    { labels: { alertname: "CartSlow", team: "shop" } },
+    { labels: { alertname: "DiskFull", team: "storage" } },
+  ]);
+  const accountName = (page, name) => page.locator("#account", { hasText: name }).waitFor();
+  const signInAsAda = async (page, password) => {
+    await sees(page, "Sign-in is optional here");
+    await fill(page, { Name: "ada", Password: password });
+    await Promise.all([page.waitForEvent("load"), press(page, "Sign in")]);
+    await accountName(page, "ada");
+    await page.locator("#scope", { hasText: 'team="shop"' }).waitFor();
+  };
+
+  const act = async (page) => {
+    await page.locator("#account").waitFor();
+    await page.goto(`${strobe.url}/#/access/users`);
+    await press(page, "Add user");
+    await fill(page, { Name: "ada", "Only these labels": 'team="shop"' });
+    await confirm(page, "Add");
+    const password = await page.locator(".secret").textContent();
+
+    // A wrong password does not cost the link, and the right one replaces it.
+    await page.locator("#account").click();
+    await follow(page, "Sign in with an account");
+    await fill(page, { Name: "ada", Password: "not the password" });
+    await press(page, "Sign in");
+    await sees(page, "the password is wrong");
+    assert.equal(await page.locator("#account").count(), 1);
+    await signInAsAda(page, password);
+
+    await page.goto(`${strobe.url}/#/alerts`);
+    await sees(page, "CartSlow");
+    assert.equal(await page.getByText("DiskFull").count(), 0);
+    await page.locator("#account").click();
+    await sees(page, "viewer");
+    assert.equal(await page.getByRole("link", { name: "Users", exact: true }).count(), 0);
+
+    await press(page, "Sign out");
+    await page.getByText("You are signed out.").first().waitFor();
+    await page.goto(`${strobe.url}/#/alerts`);
+    await sees(page, "DiskFull");
+
+    await follow(page.getByRole("banner"), "Sign in");
+    await checkAccessibility(page, "form");
+    await signInAsAda(page, password);
+
+    // A link that is opened later ends the session, whose labels would still limit the live stream.
+    await page.goto(`${strobe.url}/${await strobe.localLink()}`);
+    await page.locator("#account[title$=administrator]").waitFor();
+    await isLive(page);
+    assert.ok(!(await page.context().cookies()).some(({ name }) => name.endsWith("session")));
+  };
+  await visit(strobe, await strobe.localLink(), act);
+
+  const onPhone = async (page) => {
+    await page.getByRole("button", { name: "Menu" }).click();
+    await follow(page, "Sign in");
+    await field(page, "Password").waitFor();
+    await checkAccessibility(page, "form");
+  };
+  await visit(strobe, "", onPhone, NARROW_AND_DARK);
+});
+
+test("a local user who has to sign in is told why, and what to do", async (t) => {
+  const strobe = await startOpen(t);
+
+  // Strobe treats a proxy like another user, and a test needs no privileges to be one.
+  const options = {
+    ...NARROW_AND_DARK,
+    extraHTTPHeaders: { "x-forwarded-for": "127.0.0.1" },
+    tolerate: /status of 40[13]|WebSocket/,
+  };
+
+  const makeAdministrator = async (page) => {
+    await sees(page, `This browser connects as ${userInfo().username}.`);
+    await checkAccessibility(page, ".local-user pre");
+    const command = await page.locator(".local-user pre").textContent();
+    assert.match(command, /^sudo \S*strobe user link /);
+
+    await page.goto(`${strobe.url}/${await strobe.localLink()}`);
+    await isOn(page, "Sign in with a link");
+    assert.equal(await page.locator(".local-user pre").textContent(), command);
+
+    const output = execFileSync("sh", ["-c", command.replace("sudo ", "")], { encoding: "utf8" });
+    await page.goto(/http\S+/.exec(output)[0]);
+    await isOn(page, "Create the first administrator");
+    await fill(page, { Name: "admin", Password: PASSWORD, "Password again": PASSWORD });
+    await press(page, "Create and sign in");
+    await isOn(page, "Fleet");
+    await isLive(page);
+  };
+  await visit(strobe, "", makeAdministrator, options);
+
+  const signInInstead = async (page) => {
+    await sees(page, "Sign in to continue");
+    assert.equal(await page.locator(".local-user pre").count(), 0);
+    await follow(page, "Sign in");
+    await signIn(page, "admin");
+  };
+  await visit(strobe, await strobe.localLink(), signInInstead, options);
 });

@@ -14,7 +14,7 @@ const OPEN: RequesterDescription = {
   via: null,
   only: null,
   has_password: false,
-  sign_in: { required: false, needs_setup: false, sso: null, problem: null, has_local_link: false },
+  sign_in: { required: false, needs_setup: false, sso: null, problem: null, has_local_link: false, local_user: null },
   may: { read: true, alerting: true, rules: true, administer: false, hosts: false, write: false },
   address: null,
   session: null,
@@ -37,6 +37,16 @@ let timer = 0;
 
 export function account(): RequesterDescription {
   return current.value;
+}
+
+/** Whether the browser is admitted without a credential, and has none. */
+export function isGuest({ identity, sign_in }: RequesterDescription = account()): boolean {
+  return identity === null && !sign_in.required;
+}
+
+/** Whether `description` only stands in for the broker's answer. */
+export function isAssumed(description: RequesterDescription): boolean {
+  return description === OPEN;
 }
 
 /** Why Strobe does not even say who is signed in; empty if it does, or cannot be reached. */

@@ -1,18 +1,19 @@
 // The entry point: renders the layout, finds out who is signed in, and shows the page of the URL.
 
 import { render } from "preact";
-import { account, checkAccount, watchAccount } from "../api/account";
+import { account, checkAccount, isAssumed, isGuest, watchAccount } from "../api/account";
 import { startAlertSummary } from "../api/alert-summary";
 import type { RequesterDescription } from "../api/generated";
 import { live } from "../api/live";
 import { refreshQueries } from "../api/query";
+import { toast } from "../ui/toast";
 import { notify, startSignals } from "./alert-signal";
 import { Layout } from "./layout";
 import { preference } from "./preferences";
 import { matchRoute } from "./route-match";
 import { showLocation, visit } from "./router";
 import { ROUTES } from "./routes";
-import { leaveSignOutNote } from "./sign-out-note";
+import { leaveSignOutNote, takeSignOutNote } from "./sign-out-note";
 import { startTheme } from "./theme";
 import { storeUnsavedWork } from "./unsaved-work";
 
@@ -40,6 +41,11 @@ async function main(): Promise<void> {
   startSignals();
   addEventListener("hashchange", () => showLocation(ROUTES));
   showLocation(ROUTES);
+
+  // A guest is not sent to the sign-in page, which would show the note.
+  await checked;
+  const signOutNote = isGuest() ? takeSignOutNote() : "";
+  if (signOutNote) toast(signOutNote);
 }
 
 function superviseConnection(): void {
@@ -64,13 +70,17 @@ function onAccountChange(before: RequesterDescription): void {
   live.stop();
   visit.value = null;
 
-  if (before.identity === null) {
+  // A guest has read the whole fleet, which may be more than the account may see.
+  const hasReadAsGuest = isGuest(before) && !isAssumed(before);
+  if (before.identity === null && !hasReadAsGuest) {
     refreshQueries();
     showLocation(ROUTES);
     return;
   }
 
-  if (account().identity === null) {
+  if (isGuest()) {
+    leaveSignOutNote("Your session has ended.");
+  } else if (account().identity === null) {
     leaveSignOutNote("Your session has ended. Sign in to continue.");
 
     // Somebody who relies on a background tab must not mistake its silence for the absence of alerts.

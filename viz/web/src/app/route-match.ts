@@ -56,9 +56,11 @@ export function matchRoute(routes: readonly Route[], hash: string): RouteMatch {
 }
 
 /** Returns the hash of the page to show in place of `route`, or null if the account may see it. */
-export function substituteFor({ audience }: Route, { identity, may, only }: RequesterDescription): string | null {
+export function substituteFor({ audience }: Route, { identity, via, may, only }: RequesterDescription): string | null {
   if (audience === "everyone") return null;
-  if (audience === "signed-out" && identity === null) return null;
+
+  // A local link is not an account, so its browser may still sign in to one.
+  if (audience === "signed-out" && (identity === null || via === "link")) return null;
   if (!may.read) return identity === null ? "#/sign-in" : "#/access";
   return audience === "signed-out" || (audience === "whole-fleet" && only) ? "#/" : null;
 }

@@ -1,7 +1,7 @@
 // The bar at the top of every page: the menu, the connection status, the theme and the account.
 
 import type { VNode } from "preact";
-import { account } from "../api/account";
+import { account, isAssumed, isGuest } from "../api/account";
 import { now } from "../api/clock";
 import { useIsPhone } from "../ui/phone";
 import { Popover } from "../ui/popover";
@@ -30,6 +30,7 @@ export function TopBar(): VNode {
       <ZoneTag />
       <ConnectionStatus />
       {!isFolded && <ThemeButton />}
+      {!isFolded && <SignInLink />}
       <AccountLink />
       {isFolded && <FoldedMenu />}
     </header>
@@ -70,6 +71,7 @@ function FoldedMenu(): VNode {
                 {route.title}
               </a>
             ))}
+            <SignInLink onClick={close} />
             <ThemeButton />
           </>
         )}
@@ -101,6 +103,16 @@ function ThemeButton(): VNode {
       <span aria-hidden="true">◐</span>
       <span class="label">{THEME_NAMES[choice]}</span>
     </button>
+  );
+}
+
+/** Where sign-in is required, its form takes the place of every page. Elsewhere this leads to it. */
+function SignInLink({ onClick }: { onClick?(): void }): VNode | null {
+  if (!isGuest() || isAssumed(account())) return null;
+  return (
+    <a class="sign-in" href={link("/sign-in")} onClick={onClick}>
+      Sign in
+    </a>
   );
 }
 

@@ -25,12 +25,13 @@ export function IconButton({ icon, label, onClick }: { icon: string; label: stri
 interface LinkButtonProps {
   href: string;
   variant?: Variant;
+  onClick?(): void;
   children: ComponentChildren;
 }
 
-export function LinkButton({ href, variant, children }: LinkButtonProps) {
+export function LinkButton({ href, variant, onClick, children }: LinkButtonProps) {
   return (
-    <a class={classes("action", variant)} href={href}>
+    <a class={classes("action", variant)} href={href} onClick={onClick}>
       {children}
     </a>
   );

@@ -40,6 +40,9 @@ function PermittedSection({ section }: { section: (typeof SECTIONS)[number] }) {
     return (
       <section class="sheet padded column">
         <h2>You are not signed in</h2>
+        <p>
+          If you have an account, <a href="#/sign-in">sign in</a>.
+        </p>
         <NeedsLink />
         <Hint>
           This server does not require sign-in. On the broker's machine, <code>{strobeCommand("user list")}</code> lists

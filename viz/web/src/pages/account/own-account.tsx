@@ -5,7 +5,7 @@ import { post } from "../../api/client";
 import { dropLocalCredential, localCredential } from "../../api/credential";
 import { setPreference } from "../../app/preferences";
 import { leaveSignOutNote } from "../../app/sign-out-note";
-import { Actions, Button } from "../../ui/button";
+import { Actions, Button, LinkButton } from "../../ui/button";
 import { FormDialog, openDialog } from "../../ui/dialog";
 import { TextField, useFields } from "../../ui/field";
 import { NewPasswordFields, useNewPassword } from "../../ui/new-password";
@@ -42,6 +42,7 @@ export function OwnAccount() {
         </div>
         <Actions>
           {has_password && <Button onClick={() => openDialog(<PasswordDialog />)}>Change password</Button>}
+          {via === "link" && <LinkButton href="#/sign-in">Sign in with an account</LinkButton>}
         </Actions>
       </section>
       {via !== "key" && via !== "link" && <Sessions owners="own" />}

@@ -28,6 +28,11 @@ export function Users() {
           Add user
         </Button>
       </div>
+      {!account().sign_in.required && (
+        <Hint>
+          This browser needs no account here. A user’s role and labels apply after they <a href="#/sign-in">sign in</a>.
+        </Hint>
+      )}
       <SecretCards secrets={secrets} />
       <QueryView subject="users" query={query}>
         {({ users }) => (

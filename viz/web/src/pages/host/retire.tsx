@@ -3,7 +3,7 @@
 // Without sign-in or a local link, the broker accepts no such changes over HTTP. The dialog then shows the `strobe` command instead.
 
 import type { VNode } from "preact";
-import { account } from "../../api/account";
+import { account, isGuest } from "../../api/account";
 import { postForText } from "../../api/client";
 import type { ListedMachine } from "../../api/generated";
 import { Button, type ButtonProps } from "../../ui/button";
@@ -17,8 +17,7 @@ const RETURNING = "The machine is checked again. If it has an agent that sends n
 
 /** Whether to show the buttons that add, edit and retire hosts. */
 export function canOfferHostChanges(): boolean {
-  const { may, sign_in } = account();
-  return may.hosts || !sign_in.required;
+  return account().may.hosts || isGuest();
 }
 
 export function RetireButton({ machine, ...button }: { machine: ListedMachine } & Pick<ButtonProps, "variant">): VNode {

@@ -1,17 +1,17 @@
 // The links between the pages of the menu's Settings entry.
 
 import type { VNode } from "preact";
-import { account } from "../../api/account";
+import { account, isGuest } from "../../api/account";
 import { link } from "../../app/links";
 import { Tabs } from "../../ui/tabs";
 
 /** `path` is that of the current page. An account that may not read has no other page to go to. */
 export function SettingsTabs({ path }: { path: string }): VNode | null {
-  const { identity, may, only, via, sign_in } = account();
+  const { identity, may, only, via } = account();
   if (!may.read) return null;
 
   // Without sign-in, these pages say how to become an administrator.
-  const offersAccess = may.administer || !sign_in.required;
+  const offersAccess = may.administer || isGuest();
   const pages = [
     { label: "Channels", path: "/settings", isShown: only === null },
     { label: "Targets", path: "/targets", isShown: true },

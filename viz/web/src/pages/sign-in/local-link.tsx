@@ -10,6 +10,7 @@ import { NeedsLink } from "../../ui/needs-link";
 import { Loading, Notice } from "../../ui/status";
 import { errorSentence } from "../../ui/text";
 import { toast } from "../../ui/toast";
+import { LocalUserAdvice } from "./local-user";
 
 export function LocalLink({ token }: { token: string }): VNode {
   const [error, setError] = useState("");
@@ -28,6 +29,17 @@ export function LocalLink({ token }: { token: string }): VNode {
   }, []);
 
   if (!error) return <Loading />;
+
+  // No local link works for this user, so a new one would not help.
+  const { identity, sign_in } = account();
+  if (identity === null && sign_in.local_user) {
+    return (
+      <>
+        <LocalUserAdvice user={sign_in.local_user} />
+        <LinkButton href="#/sign-in">Sign in</LinkButton>
+      </>
+    );
+  }
   return (
     <>
       <Notice tone="alarm" role="status">
@@ -44,6 +56,9 @@ async function signIn(token: string): Promise<void> {
 
   await changeSession(async () => {
     const { credential } = await post("/api/strobe/v1/local-sign-in", { token });
+
+    // The live stream knows only the cookie, so a session beside the link would keep its limit by labels.
+    if (account().via === "session") await post("/api/strobe/v1/sign-out", {});
     storeLocalCredential(credential);
   });
   toast("This browser is signed in as an administrator until Strobe restarts.");

@@ -3,6 +3,7 @@
 import type { ComponentChildren } from "preact";
 import { account, changeSession } from "../../api/account";
 import { strobeCommand } from "../../api/command";
+import { dropLocalCredential, localCredential } from "../../api/credential";
 import { Button } from "../../ui/button";
 import { type Binding, TextField } from "../../ui/field";
 import { Form, FormError, useSubmission } from "../../ui/form";
@@ -20,7 +21,12 @@ interface SessionFormProps {
 export function SessionForm({ send, verb, isPrimary, name, children }: SessionFormProps) {
   const submission = useSubmission(async () => {
     try {
-      await changeSession(send);
+      await changeSession(async () => {
+        await send();
+
+        // The broker prefers a local link's credential to the session's cookie.
+        dropLocalCredential(localCredential());
+      });
     } catch (failure) {
       document.querySelector<HTMLInputElement>("[autocomplete=current-password]")?.select();
       throw failure;

@@ -1,4 +1,4 @@
-// Creates the first administrator, with the token from the link that Strobe prints at its start.
+// Creates the first administrator, with the token from the link that `strobe user link` prints.
 
 import { account } from "../../api/account";
 import { post } from "../../api/client";

@@ -4,13 +4,15 @@ import { useState } from "preact/hooks";
 import { account } from "../../api/account";
 import { post, requestUrl } from "../../api/client";
 import { strobeCommand } from "../../api/command";
+import { dropLocalCredential, localCredential } from "../../api/credential";
 import { parseHash } from "../../app/links";
 import { takeSignOutNote } from "../../app/sign-out-note";
 import { LinkButton } from "../../ui/button";
 import { TextField, useFields } from "../../ui/field";
 import { Hint, Notice } from "../../ui/status";
 import { sentence } from "../../ui/text";
-import { NewLinkAdvice, SessionForm } from "./session-form";
+import { LocalUserAdvice } from "./local-user";
+import { SessionForm } from "./session-form";
 
 /** The URL carries only a code, so that a link cannot put its own text on this page. */
 const SSO_ERRORS = new Map([
@@ -27,12 +29,15 @@ export function SignIn() {
   const { values, bind } = useFields({ name: "", password: "" });
   const { sso } = account().sign_in;
   const send = () => post("/api/strobe/v1/sign-in", { ...values, name: values.name.trim() });
+
+  // The broker would prefer a local link's credential to the session that the provider starts.
+  const dropCredential = () => dropLocalCredential(localCredential());
   return (
     <>
       <SignInNotices />
       {sso !== null && (
         <>
-          <LinkButton variant="primary" href={ssoUrl()}>
+          <LinkButton variant="primary" href={ssoUrl()} onClick={dropCredential}>
             Sign in with {sso}
           </LinkButton>
           <p class="divider">or</p>
@@ -52,18 +57,34 @@ export function SignIn() {
 function SignInNotices() {
   const [signOutNote] = useState(takeSignOutNote);
   const [ssoError] = useState(takeSsoError);
-  const { needs_setup, sso, problem } = account().sign_in;
+  const { problem } = account().sign_in;
   const note = signOutNote || (problem && sentence(problem));
   return (
     <div class="column" role="status">
       {note ? <Notice tone="info">{note}</Notice> : null}
       {ssoError !== null && <Notice tone="alarm">Single sign-on failed. {SSO_ERRORS.get(ssoError)}</Notice>}
-      {needs_setup && sso === null && (
-        <Notice tone="info">
-          There is no administrator yet. Open the link that Strobe printed when it started. <NewLinkAdvice />
-        </Notice>
-      )}
+      <SignInAdvice />
     </div>
+  );
+}
+
+function SignInAdvice() {
+  const { required, needs_setup, sso, local_user } = account().sign_in;
+  if (local_user) return <LocalUserAdvice user={local_user} />;
+  if (!required) {
+    return (
+      <Notice tone="info">
+        Sign-in is optional here. Your account’s role and labels apply until you sign out. An administrator adds
+        accounts on the <a href="#/access/users">Users</a> page.
+      </Notice>
+    );
+  }
+  if (!needs_setup || sso !== null) return null;
+  return (
+    <Notice tone="info">
+      There is no administrator yet. Run <code>{strobeCommand("user link")}</code> on the broker’s machine, and open the
+      link.
+    </Notice>
   );
 }
 

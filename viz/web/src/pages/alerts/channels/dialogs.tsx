@@ -4,7 +4,7 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { account } from "../../../api/account";
+import { account, isGuest } from "../../../api/account";
 import { get, postJson } from "../../../api/client";
 import { strobeCommand } from "../../../api/command";
 import { useQuery } from "../../../api/query";
@@ -26,7 +26,7 @@ const KIND_NAMES = Object.fromEntries(Object.entries(CHANNEL_KINDS).map(([kind, 
 
 /** Whether the user is offered changes to channels, in the browser or as commands. */
 export function managesChannels(): boolean {
-  return account().may.administer || !account().sign_in.required;
+  return account().may.administer || isGuest();
 }
 
 export function AddChannelButton(): VNode {
@@ -71,7 +71,7 @@ function AddChannelDialog(): VNode {
         )}
         {fields}
         <AddCommand draft={draft} typed={typed} />
-        <Hint>To keep a secret out of the shell's history, replace it with @FILE.</Hint>
+        <Hint>To keep a secret out of the shell's history and the process list, replace it with @FILE.</Hint>
       </InfoDialog>
     );
 
