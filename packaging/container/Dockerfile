@@ -3,13 +3,16 @@
 #   docker build --file packaging/container/Dockerfile --target server --tag strobe .
 #   docker build --file packaging/container/Dockerfile --target agent --tag strobe-agent .
 #
+# In a running server, `strobe user link` prints the link that creates the first administrator.
+#
 # `make images` builds smaller ones from the static programs, with static.Dockerfile.
 #
-# An agent that monitors the container's host:
+# An agent that monitors the container's host. The token is in the environment, where `ps` does not show it:
 #
+#   export STROBE_TOKEN=…
 #   docker run --detach --pid host --network host --read-only --cap-drop ALL --security-opt no-new-privileges \
 #     --volume /:/host:ro,rslave --volume strobe-agent:/var/lib/strobe-agent \
-#     strobe-agent --broker broker.example:7801 --token …
+#     --env STROBE_TOKEN strobe-agent --broker broker.example:7801
 #
 # It names the host's containers from files that root owns. For rootless containers, add --cap-add DAC_READ_SEARCH.
 

@@ -1,6 +1,6 @@
 // For tests and pictures of the access pages: a Strobe that asks for sign-in, and the steps that people take in it.
 
-import { clientOf, startStrobe, until } from "./strobe-kit.mjs";
+import { clientOf, startStrobe } from "./strobe-kit.mjs";
 
 export const PASSWORD = "a long test password";
 /** What Chromium logs on a slow machine, where the fleet's page starts before it knows that it has to sign in. */
@@ -10,7 +10,7 @@ export const BEFORE_SIGN_IN = /status of 401|WebSocket/;
 export async function startGuardedStrobe({ args = [], ...options } = {}) {
   const strobe = await startStrobe({ ...options, args: ["--sign-in", "always", "--default-rules", "false", ...args] });
   try {
-    const [, firstLink] = await until("the link is printed", () => /(http\S+#\/setup\S+)\s/.exec(strobe.output()));
+    const [firstLink] = /http\S+#\/setup\S+/.exec(await strobe.command("user", "link", strobe.url));
     const [key] = /strobe_\w{40,}/.exec(await strobe.command("key", "create", "tests", "--role", "administrator"));
     const client = clientOf(strobe.url, { authorization: `Bearer ${key}` });
     const addUser = (name, role, more) => client.postForm("users/add", { name, role, password: PASSWORD, ...more });
