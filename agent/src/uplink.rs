@@ -101,6 +101,8 @@ pub struct Uplink {
     clocks: Option<TickTime>,
     /// This boot's first and last frame in the spool, for the next greeting. `None` if the spool is empty.
     spooled: Option<(u64, u64)>,
+    /// When the ring is next moved to the spool. `None` while a broker takes frames.
+    spool_due: Option<Instant>,
     replay: SpoolReplay,
     /// The pending renewal request, with its private key.
     renewing: Option<pki::CertificateRequest>,
@@ -173,6 +175,7 @@ impl Uplink {
             stored_seq: 0,
             clocks: None,
             spooled: None,
+            spool_due: None,
             replay: SpoolReplay::default(),
             renewing: None,
             renewed: None,

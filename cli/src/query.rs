@@ -163,7 +163,7 @@ mod tests {
     #[test]
     fn answers_as_people_read_them() {
         let check = |data: Value, wanted: &str| {
-            assert_eq!(format_data(&serde_json::from_value(data).unwrap()), wanted)
+            assert_eq!(format_data(&serde_json::from_value(data).unwrap()), wanted);
         };
         check(json!({"resultType": "scalar", "result": [1.0, "42"]}), "42");
         check(json!({"resultType": "vector", "result": []}), "No series match.");

@@ -31,7 +31,7 @@ pub(crate) enum RequestError {
     )]
     Slow { server: String, waited: Duration },
     #[error(
-        "authentication required: put an API key from `strobe key create` in STROBE_KEY or --key-file. On the broker's machine, you can omit --url and STROBE_URL instead"
+        "authentication required: put an API key from `strobe key create` in STROBE_KEY or --key-file. On the broker's machine, you can omit --url and STROBE_URL instead, with sudo if Strobe runs as another user"
     )]
     NeedsKey,
     /// The route does not exist, or not for this requester.

@@ -124,7 +124,7 @@ impl ClientConnection {
             ),
             tls,
             certificate: None,
-            is_stranger: peer.access.asks_sign_in,
+            is_stranger: peer.asks_sign_in(),
             is_being_checked: false,
             is_sender: false,
             counted: HeldBytes::default(),

@@ -74,8 +74,8 @@ pub const KEYS: &[SettingKey] = &[
         flag: "sign-in",
         env: "STROBE_SIGN_IN",
         default: "auto",
-        help: "When to require sign-in: always, never, or auto (on non-loopback addresses, and with \
-             viz.trusted_proxies or viz.client_ca).",
+        help: "Who has to sign in: always, never, or auto. With auto, only root and Strobe's own user need not, and only \
+             on a loopback address without viz.trusted_proxies and viz.client_ca.",
     },
     SettingKey {
         name: "viz.https",

@@ -78,12 +78,14 @@ fn run(args: &[String]) -> Result<ExitCode, Box<dyn std::error::Error>> {
         std::thread::park_timeout(CONNECT_WAIT);
     }
 
-    let viz = VizServer::start(config, access.clone(), BrokerBackend::Remote(remote))?;
+    let mut viz = VizServer::start(config, access.clone(), BrokerBackend::Remote(remote))?;
     program::say(&format!("Strobe's dashboard: {}", viz.url()));
     viz.first_steps(&access).iter().for_each(|line| program::say(line));
     signals.wait()?;
 
-    // Stop the link first: that answers the calls that the workers are blocked in.
+    viz.close();
+
+    // Stopping the link answers the calls that the workers are blocked in.
     drop(link);
     viz.stop();
     Ok(ExitCode::SUCCESS)

@@ -79,7 +79,7 @@ impl Router {
                     .header("Allow", "GET, HEAD, POST, OPTIONS")
             }
             // Loki's ruler has its lists of rules and alerts under /prometheus.
-            path if matches!(path, "/federate" | "/query" | "/-/reload")
+            path if matches!(path, "/federate" | "/query" | "/-/reload" | "/-/writable")
                 || path.starts_with("/api/")
                 || path.starts_with("/prometheus/api/") =>
             {

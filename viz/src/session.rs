@@ -19,6 +19,7 @@ use strobe_wire::limits::{API_ANSWER_BYTES_MAX, MESSAGE_BYTES_MAX};
 use strobe_wire::link::{
     Alpn, CloseReason, ConnId, DialMode, LinkError, LinkEvent, QuicLink, ReceiveProgress, StreamId,
 };
+use strobe_wire::message::OriginDetails;
 use strobe_wire::message::{
     ControlMessage, HttpAnswer, IncomingMessage, MessageReader, ResponseHeader, encode,
 };
@@ -257,9 +258,13 @@ impl<'a> BrokerSession<'a> {
 
     /// Sends a call on a new stream of the current connection.
     fn send_call(&mut self, stream: StreamId, call: BrokerCall) {
-        let origin = encode(&ControlMessage::Origin(Box::new(call.origin().clone())));
-        let request = encode(&ControlMessage::ApiRequest(call.request.clone()));
-        let out = [origin, request].concat().into();
+        let mut messages = vec![encode(&ControlMessage::Origin(Box::new(call.origin().clone())))];
+        let details = &call.origin().details;
+        if *details != OriginDetails::default() && self.link.knows_origin_details(self.conn) {
+            messages.push(encode(&ControlMessage::OriginDetails(Box::new(details.clone()))));
+        }
+        messages.push(encode(&ControlMessage::ApiRequest(call.request.clone())));
+        let out = messages.concat().into();
         self.start_stream(StreamKey { conn: self.conn, stream }, out, Some(call));
     }
 

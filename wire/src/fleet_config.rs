@@ -573,7 +573,7 @@ pub const BROKER: &[FleetKey] = &[
         name: "broker.query_answer",
         form: ValueForm::Size { min: 64 << 10, max: 256 << 20, zero: false },
     },
-    FleetKey { name: DURABILITY, form: ValueForm::Word(&["wal", "wal+redis", "wal+peer"]) },
+    FleetKey { name: DURABILITY, form: ValueForm::Word(&["wal", "wal+redis", "wal+peer", "auto"]) },
     FleetKey { name: "broker.logs.retention", form: ValueForm::Time(HOUR_MS, CENTURY_MS) },
     FleetKey { name: "broker.logs.retention_rules", form: FREE_TEXT },
     FleetKey { name: "broker.logs.size_max", form: SIZE },

@@ -26,7 +26,7 @@ mod http;
 pub mod packed_schema;
 mod reader;
 
-pub use http::{ClientCertificate, HttpAnswer, RequestOrigin, ResponseHeader};
+pub use http::{ClientCertificate, HttpAnswer, OriginDetails, RequestOrigin, ResponseHeader};
 pub use reader::MessageReader;
 
 use crate::schema::Schema;
@@ -218,6 +218,8 @@ pub enum ControlMessage {
         /// The terms.
         json: String,
     },
+    /// Viz → broker, after `Origin`.
+    OriginDetails(Box<OriginDetails>),
 }
 
 // The secrets of tokens and the authority's key stay out of logs.
@@ -278,6 +280,7 @@ impl fmt::Debug for ControlMessage {
             }
             Self::Origin(inner) => write!(f, "Origin({inner:?})"),
             Self::Headers(_) => f.write_str("Headers(..)"),
+            Self::OriginDetails(inner) => write!(f, "{inner:?}"),
         }
     }
 }

@@ -10,7 +10,7 @@ use strobe_wire::ids::BootId;
 use strobe_wire::link::QuicLink;
 
 impl Uplink {
-    /// Empties a filling ring: into the spool while no broker is connected, and into memory while one is expected to
+    /// Empties the ring: into the spool while no broker is connected, and into memory while one is expected to
     /// answer soon. A broker that cannot keep up is disconnected.
     pub fn spill(
         &mut self,
@@ -20,10 +20,22 @@ impl Uplink {
         spool: &mut Spool,
         table: &SchemaTableState,
     ) {
+        if matches!(self.state, UplinkState::Streaming { .. }) {
+            self.spool_due = None;
+        }
+
         match self.conn().filter(|_| !matches!(self.state, UplinkState::Connecting { .. })) {
             None => {
                 self.spool_held(spool);
-                spool.spill(now, ring, table);
+                // What is only in the ring is lost if the agent is killed.
+                if now >= *self.spool_due.get_or_insert(now + FIRST_SPOOL_DELAY) {
+                    self.spool_due = Some(now + SPOOL_INTERVAL);
+                    spool.keep(ring, table, ring.slots());
+                    spool.flush(now);
+                } else {
+                    spool.spill(now, ring, table);
+                }
+
                 // A connection that is being made is about to send its greeting, which needs the new range.
                 self.note_spooled(spool);
             }
@@ -106,3 +118,7 @@ impl Uplink {
 
 /// A broker that is well answers long before this, even on a loaded machine.
 const HOLD_TIME_MAX: Duration = Duration::from_secs(5);
+/// A start, a redirect or a failover takes less, and needs no disk.
+const FIRST_SPOOL_DELAY: Duration = Duration::from_secs(4);
+/// Each time costs a sync of the disk.
+const SPOOL_INTERVAL: Duration = Duration::from_secs(3);

@@ -12,6 +12,7 @@ use super::identify::AuthState;
 use super::jwt::TokenSigner;
 use super::local_links::LocalLinks;
 use super::password::PasswordHasher;
+use super::refused_senders::RefusedSenders;
 use super::session::SessionBook;
 use super::settings::{ADDRESS_RATE_KEY, AuthSettings, KEY_RATE_KEY, USER_RATE_KEY};
 use super::unknown_keys::UnknownKeys;
@@ -36,6 +37,7 @@ use strobe_wire::pki::CertificateAuthority;
 pub(crate) struct AuthService {
     pub(super) settings: AuthSettings,
     pub(crate) counts: AuthCounts,
+    pub(crate) refused_senders: RefusedSenders,
     pub(crate) catch_up: CatchUpGate,
     pub(super) hasher: PasswordHasher,
     plane: Arc<PlaneHandle>,
@@ -77,6 +79,7 @@ impl AuthService {
         Self {
             settings,
             counts: AuthCounts::default(),
+            refused_senders: RefusedSenders::default(),
             catch_up: CatchUpGate::default(),
             hasher: PasswordHasher::default(),
             plane,

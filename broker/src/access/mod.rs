@@ -19,6 +19,7 @@ pub(crate) mod local_links;
 pub(crate) mod oidc;
 pub(crate) mod operator_command;
 pub(crate) mod password;
+pub(crate) mod refused_senders;
 pub(crate) mod routes;
 pub(crate) mod run;
 mod services;

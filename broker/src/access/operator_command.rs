@@ -12,6 +12,9 @@ pub(crate) struct OperatorCommand {
     program: String,
     /// What selects this broker, such as `--dir /srv/strobe`. It is empty for the default directory.
     flags: String,
+    /// The same for root, whose default directory is another.
+    #[serde(skip)]
+    root_flags: String,
 }
 
 impl OperatorCommand {
@@ -21,12 +24,21 @@ impl OperatorCommand {
         let program = program.map_or_else(|| PROGRAM.to_owned(), |path| quoted_path(&path));
 
         let home = std::env::var_os("HOME").map(PathBuf::from);
-        let default_dir = state_dir("auto", home.as_deref(), nix::unistd::geteuid().is_root());
-        let flags = match default_dir.is_ok_and(|default_dir| default_dir == dir) {
-            true => String::new(),
-            false => format!("--dir {}", quoted_path(dir)),
+        let flags = |is_root| match state_dir("auto", home.as_deref(), is_root) {
+            Ok(default_dir) if default_dir == dir => String::new(),
+            _ => format!("--dir {}", quoted_path(dir)),
         };
-        Self { program, flags }
+        Self { program, flags: flags(nix::unistd::geteuid().is_root()), root_flags: flags(true) }
+    }
+
+    /// Returns the command for another user, who runs it with sudo.
+    pub(crate) fn under_sudo(&self) -> Self {
+        Self { flags: self.root_flags.clone(), ..self.clone() }
+    }
+
+    /// Returns the whole line with these arguments.
+    pub(crate) fn line(&self, arguments: &str) -> String {
+        format!("{} {arguments} {}", self.program, self.flags).trim_end().to_owned()
     }
 }
 

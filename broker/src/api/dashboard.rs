@@ -63,6 +63,8 @@ pub const CERTIFICATE_PATH: &str = "/dashboard/certificate";
 pub const SETUP_PATH: &str = "/dashboard/setup";
 /// The route that tells what a client may see of the live stream. It never blocks.
 pub const GRANT_PATH: &str = "/api/strobe/v1/live/grant";
+/// The query string with which that is asked before the body of a write is read.
+pub const GRANT_FOR_WRITE: &str = "write";
 
 /// Nothing revokes a dashboard's certificate, so it is short. Apple's systems accept 825 days at most.
 const LIFETIME_S: u64 = 90 * 86_400;

@@ -17,6 +17,7 @@ use crate::http::query_error::ApiError;
 use crate::http::requester::{Requester, RequesterRole};
 use crate::http::response::{self};
 use crate::http::route_entry::{RouteAccess, RouteAudit, RouteEntry};
+use crate::http::tenant;
 use crate::metrics::query_service::QueryContext;
 use crate::metrics::routes::store_handler::{QueryCall, StoreHandler};
 use crate::metrics::routes::{influx, write};
@@ -142,9 +143,10 @@ fn call_if_permitted(
     if route.is_rate_limited {
         services.access.auth.check_rate(requester)?;
     }
-    permission::check(services, route, requester).inspect_err(|why| {
+    permission::check(services, route, requester).map_err(|why| {
         let event = if why.status == 401 { AuthEvent::Unauthorized } else { AuthEvent::Forbidden };
         services.access.auth.counts.add(event);
+        permission::refuse_local_user(services, route, request, requester).unwrap_or(why)
     })?;
 
     let alerts = &services.alerting.alerts;
@@ -187,6 +189,9 @@ fn call_handler(
     caller: &CallerHandle,
     effects: &CallEffects,
 ) -> Result<ApiResponse, ServiceError> {
+    let narrowed = tenant::narrow(route, requester)?;
+    let requester = narrowed.as_ref().unwrap_or(requester);
+
     match &route.handler {
         RouteHandler::Service(handler) => {
             let form = route.decode_params(request).map_err(ServiceError::invalid)?;

@@ -1,11 +1,14 @@
 //! Decides whether a requester may call a route, by what the route's entry says.
 
+use super::dashboard::{GRANT_FOR_WRITE, GRANT_PATH};
 use super::services::{RouteHandler, Services};
 use crate::http::account::AccountRole;
 use crate::http::error::ServiceError;
 use crate::http::proof::CredentialError;
 use crate::http::requester::{Requester, RequesterRole};
 use crate::http::route_entry::{RouteAccess, RouteEntry, RouteScope};
+use crate::system::clock::wall_ms;
+use strobe_wire::message::ApiRequest;
 
 /// Fails with 401 if the requester has to sign in, and with 403 if that would not help.
 pub(super) fn check(
@@ -39,6 +42,49 @@ pub(super) fn check(
     Ok(())
 }
 
+/// Returns the refusal for another user of this machine who has sent no credentials, if the requester is one.
+pub(super) fn refuse_local_user(
+    services: &Services,
+    route: &RouteEntry<RouteHandler>,
+    request: &ApiRequest,
+    requester: &Requester,
+) -> Option<ServiceError> {
+    let user = &requester.origin().details.local_user;
+    let has_none =
+        matches!(requester.problem(), Some(CredentialError::Missing | CredentialError::NoKey));
+    if user.is_empty() || !has_none {
+        return None;
+    }
+
+    let advice = |role: AccountRole| {
+        let command = services
+            .access
+            .command
+            .under_sudo()
+            .line(&format!("key create NAME --role {}", role.name()));
+        format!(
+            "this connection of the local user {user} needs an API key: without one, only root and the user who runs \
+             Strobe are let in, and not through a proxy. Run `sudo {command}`, and send the key as \
+             `Authorization: Bearer KEY`"
+        )
+    };
+    let is_grant_for_write = route.path == GRANT_PATH && request.query == GRANT_FOR_WRITE;
+    let sender_role = match route.access {
+        _ if is_grant_for_write => AccountRole::Writer,
+        RouteAccess::Ingest => AccountRole::Writer,
+        RouteAccess::Alerting if route.path == POSTED_ALERTS_PATH => AccountRole::Operator,
+        RouteAccess::Read => return Some(ServiceError::unauthorized(advice(AccountRole::Viewer))),
+        RouteAccess::Administer => {
+            return Some(ServiceError::unauthorized(advice(AccountRole::Administrator)));
+        }
+        _ => return Some(ServiceError::unauthorized(advice(AccountRole::Operator))),
+    };
+
+    // Prometheus drops what gets 401, and keeps what gets 503 until somebody has given it a key.
+    services.access.auth.refused_senders.note(user, wall_ms());
+    Some(ServiceError::unavailable(advice(sender_role)))
+}
+
 /// Fails if the requester's rights have changed since its credentials were checked.
 pub(super) fn check_again(services: &Services, requester: &Requester) -> Result<(), ServiceError> {
     if services.access.auth.still_holds(requester) {
@@ -62,3 +108,5 @@ fn missing_role(access: RouteAccess, requester: &Requester) -> String {
     let (name, role) = (requester.name(), requester.role().name());
     format!("{name} has the role {role}, but this requires {roles}")
 }
+
+const POSTED_ALERTS_PATH: &str = "/api/v2/alerts";

@@ -14,7 +14,7 @@ use strobe_wire::message::RequestOrigin;
 const RIGHTS: &[[&str; 2]] = &[
     [
         "stranger open viewer writer operator administrator",
-        "/-/healthy /-/ready whoami sign-in sign-out setup local-sign-in alerts/link hosts/register
+        "/-/healthy /-/ready /-/writable whoami sign-in sign-out setup local-sign-in alerts/link hosts/register
          sso/start sso/callback ping/{secret} http2-attempt",
     ],
     [

@@ -289,7 +289,7 @@ fn whoami_says_only_whether_credentials_came() {
             "role": name, "identity": "ann", "address": address,
             "has_authorization": has_credentials, "has_cookie": has_credentials,
             "via": null, "only": null, "session": null, "has_password": false,
-            "sign_in": { "required": false, "needs_setup": true, "sso": null, "problem": null, "has_local_link": !is_owner },
+            "sign_in": { "required": false, "local_user": null, "needs_setup": true, "sso": null, "problem": null, "has_local_link": !is_owner },
             "may": {
                 "read": true, "write": true, "alerting": true, "rules": true,
                 "hosts": is_owner, "administer": is_owner,

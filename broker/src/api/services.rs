@@ -144,7 +144,8 @@ impl Services {
         logs::run::series::start(parts, self.logs.series.clone(), self.metrics.writes.clone())?;
         let LogServices { redis, ingest, series, .. } = &self.logs;
         logs::redis::run::start(parts, redis, ingest, series, &self.storage.redis)?;
-        hosts::start(parts, &self.hosts, check_messages)?;
+        let nodes = scraping::kubernetes::nodes::watch(&parts.config.settings);
+        hosts::start(parts, &self.hosts, check_messages, nodes)?;
 
         scraping::start(parts, &self.scraping)?;
         forwarding::start(&self.forwarding)?;

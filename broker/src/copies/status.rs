@@ -16,8 +16,10 @@ pub struct CopyStatus {
     pub partner: Option<u64>,
     /// Whether that broker has all of its data, apart from the last seconds.
     pub is_complete: bool,
-    /// Whether acknowledgements wait for the partner.
+    /// Whether the durability is `wal+peer`, so that nothing is acknowledged without a partner.
     pub is_required: bool,
+    /// Whether acknowledgements wait for the partner now.
+    pub is_awaited: bool,
     /// The size of its own samples and logs.
     pub own_bytes: u64,
     /// About how much of that no other running broker has.
@@ -50,6 +52,7 @@ impl CopyService {
         let is_promoted = own.active_copy().is_some_and(|copy| copy.stage() == self.full_stage());
         let off = self.why_off().map(str::to_owned);
         let room_bytes = self.room_bytes();
+        let is_awaited = self.parts.copy_gate.is_required();
 
         let progress = lock(&self.progress);
         let lag_s = progress.wal_lag_s().max(progress.age_s(progress.files_current_at));
@@ -66,7 +69,8 @@ impl CopyService {
             off,
             partner: own.active_copy().map(|copy| copy.holder),
             is_complete: is_linked && is_promoted && lag_s < LAG_S_MAX,
-            is_required: self.parts.copy_gate.is_required(),
+            is_required: is_awaited && (progress.is_peer_wanted || view.has_synchronous_copy()),
+            is_awaited,
             own_bytes,
             single_bytes,
             lag_s,
@@ -99,6 +103,11 @@ impl CopyService {
         } else {
             (view.table.count < 2).then_some(ONE_COPY_WANTED)
         }
+    }
+
+    /// Returns why this broker acknowledges nothing for lack of a second disk.
+    pub(crate) fn acknowledgement_obstacle(&self) -> Option<String> {
+        self.parts.copy_gate.obstacle()
     }
 
     /// Returns the stage of a complete copy, at the present durability.

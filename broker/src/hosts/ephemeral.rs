@@ -3,20 +3,40 @@
 use strobe_cluster::kinds::grants::{GrantChange, HostGrant, HostRetirement};
 use strobe_wire::message::HostInfo;
 
+/// What Kubernetes says of the Node that has a host's name.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum NodeState {
+    /// It exists, or the list of Nodes is not known. A silent host is then down.
+    MayExist,
+    /// It has lately been deleted.
+    Deleted,
+    /// There is none, or Nodes are not watched.
+    Absent,
+}
+
+/// Looks a host's name up among the Nodes. They are watched by a feature above this one.
+pub(crate) struct NodeLookup(pub(crate) Box<dyn FnMut(&str) -> NodeState + Send>);
+
 /// `listened_ms` is for how long this broker would have heard the host.
 pub(super) fn change_for(
     grant: &HostGrant,
     info: &HostInfo,
+    node: NodeState,
     now_ms: i64,
     listened_ms: i64,
 ) -> Option<GrantChange> {
     let timeout_ms = grant.terms.ephemeral_ms?;
-    let is_silent = !info.connected
-        && now_ms - info.last_seen_ms >= timeout_ms
-        && listened_ms >= timeout_ms.min(RECONNECT_MS);
+    let has_timed_out =
+        now_ms - info.last_seen_ms >= timeout_ms && listened_ms >= timeout_ms.min(RECONNECT_MS);
+    let has_left = !info.connected
+        && match node {
+            NodeState::MayExist => false,
+            NodeState::Deleted => true,
+            NodeState::Absent => has_timed_out,
+        };
     let at_ms = match &grant.retirement {
         Some(retirement) if info.connected || info.last_seen_ms > retirement.at_ms => 0,
-        None if is_silent => now_ms,
+        None if has_left => now_ms,
         _ => return None,
     };
     Some(GrantChange::Retire(HostRetirement { instance: info.hello.instance.clone(), at_ms }))

@@ -21,4 +21,5 @@ pub(crate) mod rate;
 pub(crate) mod requester;
 pub(crate) mod response;
 pub(crate) mod route_entry;
+pub(crate) mod tenant;
 pub(crate) mod time;

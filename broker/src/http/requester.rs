@@ -97,6 +97,10 @@ impl Requester {
         Self { identity, ..self }
     }
 
+    pub(super) fn with_scope(self, scope: LabelScope) -> Self {
+        Self { scope, ..self }
+    }
+
     /// Sets the address from which the client has connected.
     pub(crate) fn with_address(mut self, address: Option<SocketAddr>) -> Self {
         Arc::make_mut(&mut self.origin).address =

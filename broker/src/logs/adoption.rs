@@ -56,7 +56,7 @@ impl LogAdoption {
     /// Makes this broker recognise a resend of what was pushed to the store that it has adopted.
     pub(crate) fn inherit_push_keys(&self, keys: Vec<u64>) -> Result<(), String> {
         match self.ingest.write(LogPayload::InheritedPushKeys(keys)) {
-            LogReply::Retry(why) | LogReply::Refused(why) => Err(why),
+            LogReply::Retry(why) | LogReply::Uncopied(why) | LogReply::Refused(why) => Err(why),
             LogReply::Stored => Ok(()),
         }
     }
@@ -64,7 +64,7 @@ impl LogAdoption {
     /// Returns once the segment is durable.
     pub(crate) fn adopt(&self, segment: PortableSegment) -> Result<(), String> {
         let (done, is_durable) = sync_channel(1);
-        if let LogReply::Retry(why) | LogReply::Refused(why) =
+        if let LogReply::Retry(why) | LogReply::Uncopied(why) | LogReply::Refused(why) =
             self.ingest.write(LogPayload::Segment { segment, done })
         {
             return Err(why);

@@ -24,7 +24,7 @@ pub(crate) const LOG_KEYS: &[SettingKey] = &[
         env: "STROBE_LOGS_SIZE_MAX",
         default: "10GiB",
         help: "Limit on stored logs, in addition to broker.size_max; the largest services lose their oldest \
-             lines first (16MiB or more).",
+             lines first (16MiB or more). On a large disk, the default is 15 % of it.",
     },
     SettingKey {
         name: "broker.logs.label_values_max",

@@ -9,6 +9,7 @@ mod follower;
 pub(crate) mod forwarded_push;
 pub(crate) mod handover;
 pub(crate) mod ingest;
+mod keyless_pushes;
 pub(crate) mod keys;
 pub(crate) mod live_settings;
 pub(crate) mod mysql;

@@ -54,13 +54,14 @@ impl OwnEntryWriter {
                 streams
                     .iter_mut()
                     .for_each(|stream| fill_levels(&stream.labels, &mut stream.entries));
-                self.stream_owners.store(streams, None)
+                // Nobody repeats this request, so its time identifies it.
+                self.stream_owners.store(streams, None, &|| now_ns.cast_unsigned())
             }
             Err(reply) => reply,
         };
         match reply {
             LogReply::Stored => Ok(()),
-            LogReply::Retry(why) => Err(ServiceError::unavailable(why)),
+            LogReply::Retry(why) | LogReply::Uncopied(why) => Err(ServiceError::unavailable(why)),
             LogReply::Refused(why) => Err(ServiceError::invalid(why)),
         }
     }

@@ -2,10 +2,10 @@
 //!
 //! The writer holds a reply after its commit. The copier takes a ticket, brings the copy up to date, and releases the
 //! replies from before that ticket. A reply that waits too long, or that is one too many, becomes a request to send
-//! the batch again. Its lines stay stored, so the repetition adds none.
+//! the batch again. Its lines stay stored, and the repetition is recognised.
 
 use crate::logs::ingest::queue::LogReply;
-use crate::storage::copy_gate::CATCHING_UP;
+use crate::storage::copy_gate::describe_wait;
 use crate::system::threads::{WakeSignal, lock};
 use std::collections::VecDeque;
 use std::fmt;
@@ -88,7 +88,7 @@ impl LogReplyGate {
 
         let trouble = state.trouble.as_deref();
         let why = match self.is_for_peer {
-            true => format!("durability is wal+peer, and {}", trouble.unwrap_or(CATCHING_UP)),
+            true => describe_wait(trouble),
             false => format!(
                 "durability is wal+redis, and {}",
                 trouble.unwrap_or("Redis is still catching up")

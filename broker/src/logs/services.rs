@@ -74,6 +74,7 @@ impl LogServices {
                 parts.peers.clone(),
                 ingest.clone(),
                 doubled,
+                Arc::clone(&parts.copy_gate),
             )),
             ingest,
             compactions: Arc::default(),

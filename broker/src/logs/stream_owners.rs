@@ -6,14 +6,16 @@
 //! | that broker | its part of a push |
 //! |---|---|
 //! | answers | its answer is the sender's |
-//! | is not connected, or is of a version without this route | is stored here, except for what its copy has; so ingest needs no quorum |
+//! | is not connected | is stored here, except for what its copy has; so ingest needs no quorum |
 //! | is silent | 503, since it may have been stored |
 
 use super::doubled_pushes::{DoubledPushes, PushedPart};
 use super::forwarded_push::{decode_keys, encode_keys, encode_streams};
 use super::ingest::queue::{LogIngest, LogPayload, LogReply};
+use super::keyless_pushes::{KeylessPushes, has_all_keys};
 use crate::cluster::ShardMap;
 use crate::peers::{COPY_PUSH_KEYS_PATH, PeerClient};
+use crate::storage::copy_gate::CopyGate;
 use crate::system::clock::{elapsed_ms, monotonic, sleep_until, wall_ns};
 use crate::system::threads::lock;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -31,6 +33,7 @@ use strobe_wire::message::ApiResponse;
 pub(crate) struct StreamOwners {
     peers: PeerClient,
     ingest: LogIngest,
+    keyless: KeylessPushes,
     ownership: Mutex<OwnershipState>,
     pub(super) doubled: Arc<DoubledPushes>,
 }
@@ -59,10 +62,16 @@ struct PushOutcome {
 }
 
 impl StreamOwners {
-    pub(super) fn new(peers: PeerClient, ingest: LogIngest, doubled: Arc<DoubledPushes>) -> Self {
+    pub(super) fn new(
+        peers: PeerClient,
+        ingest: LogIngest,
+        doubled: Arc<DoubledPushes>,
+        gate: Arc<CopyGate>,
+    ) -> Self {
+        let keyless = KeylessPushes::new(ingest.clone(), gate);
         let now = monotonic();
         let state = OwnershipState { map: None, changed_at: now, turned_at: now, resumed_at: None };
-        Self { peers, ingest, ownership: Mutex::new(state), doubled }
+        Self { peers, ingest, keyless, ownership: Mutex::new(state), doubled }
     }
 
     pub(crate) fn follow(&self, map: &Arc<ShardMap>, now: Instant) {
@@ -94,13 +103,14 @@ impl StreamOwners {
         &self,
         mut streams: Vec<PushedStream>,
         known_keys: Option<SyncSender<Vec<u64>>>,
+        request_hash: &dyn Fn() -> u64,
     ) -> LogReply {
         if let Err(why) = self.peers.health.check_writable() {
             return LogReply::Retry(why);
         }
         let state = lock(&self.ownership).clone();
         let Some(map) = &state.map else {
-            return self.ingest.write(LogPayload::Pushed { streams, known_keys });
+            return self.keyless.store(streams, known_keys, request_hash);
         };
 
         // No broker would recognise an entry without a key, so those stay here. They come last, because the sender
@@ -117,8 +127,10 @@ impl StreamOwners {
         };
         let parts = self.divide(keyed, map, &state, &mut outcome);
         kept.extend(self.forward(parts, map.me, &mut outcome));
-        if outcome.reply == LogReply::Stored {
-            self.store_here(kept, &mut outcome);
+        if outcome.reply == LogReply::Stored && !kept.is_empty() {
+            let (sender, known) = sync_channel(1);
+            outcome.add(self.keyless.store(kept, Some(sender), request_hash));
+            outcome.known_keys.extend(known.try_iter().flatten());
         }
 
         if outcome.reply == LogReply::Stored {
@@ -357,7 +369,9 @@ impl PushOutcome {
 
     /// A failure wins over a refusal, so that the sender repeats the push.
     fn add(&mut self, reply: LogReply) {
-        if reply != LogReply::Stored && !matches!(self.reply, LogReply::Retry(_)) {
+        if reply != LogReply::Stored
+            && !matches!(self.reply, LogReply::Retry(_) | LogReply::Uncopied(_))
+        {
             self.reply = reply;
         }
     }
@@ -365,10 +379,6 @@ impl PushOutcome {
 
 fn lookup_keys(streams: &[PushedStream]) -> Vec<u64> {
     streams.iter().flat_map(|stream| &stream.keys).copied().take(LOOKUP_KEYS_MAX).collect()
-}
-
-fn has_all_keys(stream: &PushedStream) -> bool {
-    stream.keys.len() == stream.entries.len() && !stream.keys.contains(&0)
 }
 
 /// All versions have to compute the same.

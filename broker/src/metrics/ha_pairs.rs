@@ -1,6 +1,6 @@
 //! Accepts one replica of each Prometheus HA pair at a time, and removes the label that names it.
 //!
-//! A *pair* is an account and a value of the cluster label. The replicated state says which replica is elected. Each
+//! A *pair* is an account, a tenant and a value of the cluster label. The replicated state says which replica is elected. Each
 //! broker knows only when it last accepted that one itself, so before a switch it asks the others. The new replica's
 //! samples count from the old one's last on: where they overlap, counters would appear to reset.
 
@@ -99,7 +99,11 @@ impl HaPairs {
 
         // The replicas count as one sender.
         origin.address = None;
-        let pair_of = |cluster: &[u8]| [origin.sender.name().as_bytes(), b"\n", cluster].concat();
+        let sender = match &origin.tenant {
+            Some(tenant) => format!("{} of {tenant}", origin.sender.name()),
+            None => origin.sender.name().to_owned(),
+        };
+        let pair_of = |cluster: &[u8]| [sender.as_bytes(), b"\n", cluster].concat();
         for ([cluster, replica], part) in &mut parts {
             // Its series go on, so that the sender is told what is wrong with them.
             if !part.is_candidate {

@@ -2,6 +2,7 @@
 //!
 //! It is in memory only, since every request repeats the descriptions. When there are too many, the older half goes.
 
+use crate::http::tenant::TENANT_LABEL;
 use crate::system::threads::lock;
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -10,8 +11,8 @@ use strobe_promql::{LabelScope, NAME};
 
 #[derive(Debug, Default)]
 pub(crate) struct OtlpSenders {
-    /// By metric and job.
-    descriptions: Mutex<BTreeMap<[String; 2], PushedMetadata>>,
+    /// By metric, job and tenant.
+    descriptions: Mutex<BTreeMap<[String; 3], PushedMetadata>>,
     grpc_attempt: Mutex<Option<GrpcAttempt>>,
 }
 
@@ -32,11 +33,17 @@ struct GrpcAttempt {
 }
 
 impl OtlpSenders {
-    pub(super) fn describe(&self, description: MetricDescription<'_>, now_ms: i64) {
+    pub(super) fn describe(
+        &self,
+        description: MetricDescription<'_>,
+        tenant: Option<&str>,
+        now_ms: i64,
+    ) {
         let MetricDescription { kind, help, unit, labels } = description;
         let shortened =
             |text: &str| text.split_at(text.floor_char_boundary(TEXT_BYTES_MAX)).0.to_owned();
-        let key = [NAME, "job"].map(|name| shortened(labels.get(name).map_or("", String::as_str)));
+        let [metric, job] = [NAME, "job"].map(|name| labels.get(name).map_or("", String::as_str));
+        let key = [metric, job, tenant.unwrap_or_default()].map(shortened);
         let texts = [kind, help, unit].map(shortened);
 
         let mut all = lock(&self.descriptions);
@@ -50,7 +57,9 @@ impl OtlpSenders {
             all.retain(|_, known| known.noted_ms > median_ms);
         }
         let label_bytes: usize = labels.iter().map(|(name, value)| name.len() + value.len()).sum();
-        let labels = (label_bytes <= TEXT_BYTES_MAX).then(|| labels.clone());
+        let tenant_label = tenant.map(|tenant| (TENANT_LABEL.to_owned(), tenant.to_owned()));
+        let labels = (label_bytes <= TEXT_BYTES_MAX)
+            .then(|| labels.clone().into_iter().chain(tenant_label).collect());
         let metadata = PushedMetadata { metric: key[0].clone(), texts, labels, noted_ms: now_ms };
         all.insert(key, metadata);
     }

@@ -13,9 +13,11 @@ use super::remote_write::{
 use super::series_limits::{
     SeriesCounts, SeriesHash, SeriesLimit, SeriesLimiter, SeriesLimits, SeriesRefusal, SeriesSender,
 };
+use crate::http::tenant::TENANT_LABEL;
 use crate::system::clock::{monotonic, wall_ms};
 use crate::system::request_memory::{MemoryBusy, RequestMemory};
 use crate::system::threads::lock;
+use std::borrow::Cow;
 use std::net::IpAddr;
 use std::ops::Range;
 use std::sync::Mutex;
@@ -23,12 +25,12 @@ use std::time::{Duration, Instant};
 use strobe_formats::remote_write::builder::MessageBuilder;
 use strobe_formats::remote_write::{
     MalformedProtobuf, RawSeries, WriteBodyError, WrittenLabel, WrittenSample, WrittenSeries,
-    histograms, visit_raw_series,
+    histograms, visit_raw_series, with_label,
 };
 use strobe_promql::LabelScope;
 use strobe_store::{RemoteSeries, SampleBatch, Store};
 use strobe_wire::limits::SERIES_LABELS_MAX;
-use strobe_wire::schema::Labels;
+use strobe_wire::schema::{Labels, STALE};
 use strobe_wire::settings::Settings;
 
 /// The series table behind its lock.
@@ -44,6 +46,8 @@ pub(crate) struct WriteOrigin {
     pub(super) sender: SeriesSender,
     pub(super) scope: LabelScope,
     pub(super) address: Option<IpAddr>,
+    /// The tenant whose label its series are still to get.
+    pub(super) tenant: Option<String>,
 }
 
 /// What is to be stored of a message, and what became of the rest.
@@ -158,6 +162,7 @@ impl SeriesIntake {
     ) -> Option<SeriesRefusal> {
         let now = monotonic();
         let mut limiter = lock(&self.limiter);
+        self.end_twins(&mut limiter, &series, batch);
         let refusal = limiter.admit(&origin.sender, &mut series, now);
         for one in &series {
             batch.push(limiter.handle(&self.store, &one.labels), one.samples.iter().copied());
@@ -177,6 +182,29 @@ impl SeriesIntake {
             );
         }
         Some(refusal)
+    }
+
+    /// Ends each series without a tenant whose twin with one begins. Version 0.1.3 ignored the tenant of its
+    /// sender, and sums would count both for 5 minutes.
+    fn end_twins(
+        &self,
+        limiter: &mut SeriesLimiter,
+        series: &[RemoteSeries],
+        batch: &mut SampleBatch,
+    ) {
+        for RemoteSeries { labels, samples } in series {
+            if labels.value(TENANT_LABEL).is_none() || limiter.is_active(labels) {
+                continue;
+            }
+            let twin =
+                Labels(labels.0.iter().filter(|(name, _)| name != TENANT_LABEL).cloned().collect());
+            if let Some(&(first_ms, _)) = samples.first()
+                && limiter.is_only_inherited(&twin)
+            {
+                let end = (first_ms, f64::from_bits(STALE));
+                batch.push(limiter.handle(&self.store, &twin), std::iter::once(end));
+            }
+        }
     }
 
     /// Takes out the series that have more labels than a series may have.
@@ -203,13 +231,26 @@ impl SeriesIntake {
 }
 
 impl WriteOrigin {
+    /// Returns the message with the label of the tenant, if there is one.
+    pub(super) fn label<'m>(&self, message: &'m [u8]) -> Result<Cow<'m, [u8]>, WriteBodyError> {
+        match &self.tenant {
+            Some(tenant) => with_label(message, TENANT_LABEL, tenant).map(Cow::Owned),
+            None => Ok(Cow::Borrowed(message)),
+        }
+    }
+
     /// Returns a sender that is no account, but has the series limits of one.
     pub(crate) fn local(name: String, scope: LabelScope) -> Self {
-        Self { sender: SeriesSender::Account(name), scope, address: None }
+        Self { sender: SeriesSender::Account(name), scope, address: None, tenant: None }
     }
 
     pub(super) fn rules() -> Self {
-        Self { sender: SeriesSender::Rules, scope: LabelScope::default(), address: None }
+        Self {
+            sender: SeriesSender::Rules,
+            scope: LabelScope::default(),
+            address: None,
+            tenant: None,
+        }
     }
 }
 

@@ -123,6 +123,10 @@ impl SeriesOwners {
         origin: &WriteOrigin,
         store: &dyn Fn(&[u8]) -> WriteOutcome,
     ) -> WriteOutcome {
+        let message = &*match origin.label(message) {
+            Ok(labelled) => labelled,
+            Err(why) => return WriteOutcome::malformed(why),
+        };
         let Some(map) = self.shared_map() else { return store(message) };
         let mut parts = match divide(message, &map) {
             Ok(parts) => parts,
@@ -133,7 +137,7 @@ impl SeriesOwners {
         let own = parts.remove(&map.me);
         let bodies = parts.iter().map(|(owner, part)| (*owner, compress(part)));
         let mut answers = self.forward(path, origin, bodies, || {
-            outcomes.extend(own.map(|own| store(&own)));
+            outcomes.extend(own.map(|own| name_owner(store(&own), map.me)));
         });
         for (owner, part) in parts {
             let outcome = match answers.remove(&owner) {
@@ -243,7 +247,8 @@ pub(super) fn unpack(bytes: &[u8]) -> Option<ForwardedWrite<'_>> {
     let mut parts = bytes.splitn(2, |byte| *byte == b'\n');
     let ForwardedWriteHead { sender, scope, address, reads_typed_refusal } =
         serde_json::from_slice(parts.next()?).ok()?;
-    let origin = WriteOrigin { sender, scope: LabelScope::from_stored(&scope).ok()?, address };
+    let origin =
+        WriteOrigin { sender, scope: LabelScope::from_stored(&scope).ok()?, address, tenant: None };
     Some(ForwardedWrite { origin, reads_typed_refusal, body: parts.next()? })
 }
 

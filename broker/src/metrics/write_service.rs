@@ -189,6 +189,7 @@ impl WriteService {
             sender: origin.sender.clone(),
             scope: origin.scope.clone(),
             address: None,
+            tenant: None,
         };
         let stored = totals.iter().map(|message| self.store_message(message, &origin));
         WriteOutcome::join(stored.chain([count_refused(&self.intake.store, &tally)]))

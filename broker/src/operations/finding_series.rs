@@ -47,6 +47,8 @@ struct FindingKey {
     instance: String,
     /// Empty unless the series only names what takes the space, beside the one that says so.
     largest: String,
+    /// Empty unless the finding is about a local user.
+    user: String,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -126,6 +128,7 @@ impl BrokerSurvey<'_> {
             broker,
             instance: String::new(),
             largest: String::new(),
+            user: String::new(),
         };
         let mut conditions = BTreeMap::new();
 
@@ -172,6 +175,10 @@ impl BrokerSurvey<'_> {
                 (key("logs-refused", broker), answer.has_deferred_logs),
                 (key(CERTIFICATE_ENDS, broker), answer.is_certificate_overdue),
             ]);
+            for user in answer.refused_senders.iter().cloned() {
+                conditions
+                    .insert(FindingKey { user, ..key(findings::SENDER_REFUSED, broker) }, true);
+            }
             for instance in answer.overdue_hosts.iter().cloned() {
                 conditions.insert(FindingKey { instance, ..key(CERTIFICATE_ENDS, broker) }, true);
             }
@@ -219,6 +226,7 @@ impl FindingKey {
             ("code", self.code),
             ("instance", &self.instance),
             ("largest", &self.largest),
+            ("user", &self.user),
         ];
         let present = all.into_iter().filter(|(_, value)| !value.is_empty());
         Labels::of(&present.collect::<Vec<_>>())

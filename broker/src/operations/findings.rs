@@ -184,6 +184,12 @@ pub(crate) fn of_stored_data(name: &str, report: &VitalsReport, found: &mut Vec<
     if let Some(gap) = &report.restore_gap {
         push_note(found, RESTORE_GAP, format!("on {name}, {gap}"));
     }
+    for user in &report.refused_senders {
+        let why = format!(
+            "{name} refuses what the local user {user} sends without a key; give that sender one"
+        );
+        push_bad(found, SENDER_REFUSED, &why);
+    }
     if let Some(advice) = &report.grpc_advice {
         push_note(found, GRPC_SENDER, format!("on {name}, {advice}"));
     }
@@ -424,6 +430,7 @@ pub(crate) const LOGS_CUT: &str = "logs-cut";
 pub(crate) const SEALING_FAILS: &str = "sealing-fails";
 const RESTORE_GAP: &str = "restore-gap";
 const SENDING_OFF: &str = "sending-off";
+pub(super) const SENDER_REFUSED: &str = "sender-refused";
 const GRPC_SENDER: &str = "grpc-sender";
 const IDLE_RULE: &str = "idle-retention-rule";
 const LOG_OUTPUT_BEHIND: &str = "log-output-behind";

@@ -8,6 +8,7 @@ use super::scaling::ScalingProposal;
 use super::vitals::{
     BrokerVitals, DiskUse, RawSampleReach, ReportedCut, ReportedFault, SavedTimes, VitalsReport,
 };
+use crate::access::auth_service::AuthService;
 use crate::alerting::document_service::DocumentService;
 use crate::cluster::links::PeerLinks;
 use crate::copies::CopyService;
@@ -58,6 +59,7 @@ pub(crate) struct HealthService {
     pub(super) drain_status: Mutex<Option<String>>,
     pub(super) expiry: Arc<ExpiryGuard>,
     pub(super) restore_gap: RestoreGap,
+    pub(super) auth: Arc<AuthService>,
     /// The retention rules of logs that matched no stream at the last look.
     pub(super) idle_rules: Mutex<Vec<IdleRule>>,
     pub(super) registry: HostRegistry,
@@ -167,6 +169,7 @@ impl HealthService {
             log_cut: self.log_store.retention_cut().map(ReportedCut::from),
             maintenance_failure: self.store.lasting_failure(wall_ms()),
             restore_gap: self.restore_gap.describe(wall_ms()),
+            refused_senders: self.auth.refused_senders.recent(wall_ms()),
             grpc_advice: self.writes.otlp_senders.grpc_advice(wall_ms()),
             sends_notifications: Some(self.alert_documents.current().settings.send),
             idle_rules: self.reported_idle_rules(),

@@ -129,6 +129,7 @@ impl OperationServices {
             links: Mutex::default(),
             expiry: Arc::new(ExpiryGuard::new(parts, logs.live_settings.clone())),
             restore_gap: RestoreGap::load(parts),
+            auth: Arc::clone(&auth),
             idle_rules: Mutex::default(),
             registry: registry.clone(),
             certificate_life_s: config.certificate_life_s,

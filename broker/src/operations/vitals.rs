@@ -65,6 +65,8 @@ pub(crate) struct VitalsReport {
     pub(crate) has_found_damage: bool,
     /// Whether it has refused series over a limit within the last hour.
     pub(crate) has_refused_series: bool,
+    /// The local users whose writes it has lately refused for lack of a key.
+    pub(crate) refused_senders: Vec<String>,
     /// Whether it could not store logs within the last hour.
     pub(crate) has_deferred_logs: bool,
     /// Whether it has asked its cluster to take its shards.

@@ -32,6 +32,7 @@ use crate::settings::host_checks::HostChecksConfig;
 use crate::settings::ingest_threads;
 use crate::settings::keys::GENERAL_KEYS;
 use crate::settings::scaling::ScalingConfig;
+use crate::settings::size_defaults::fit_to_disk;
 use crate::storage::bucket::keys::{BUCKET_KEYS, BucketSettings};
 use std::path::Path;
 use strobe_store::redis::RedisConfig;
@@ -44,7 +45,8 @@ impl BrokerConfig {
     /// The first value that is wrong, who set it, and what is wanted.
     pub fn of(settings: &Settings, home: Option<&Path>, root: bool) -> Result<Self, SettingsError> {
         let memory_bytes = hugepage_config::available::memory_bytes();
-        let settings = &fit_defaults(settings, memory_bytes)?;
+        let dir = settings.parse("broker.dir", |text| state_dir(text, home, root))?;
+        let settings = &fit_to_disk(fit_defaults(settings, memory_bytes)?, &dir);
         SeriesLimits::of(settings, memory_bytes)?;
         HaSettings::of(settings)?;
         MetricSettings::of(settings)?;
@@ -79,7 +81,6 @@ impl BrokerConfig {
         AuthSettings::of(settings)?;
         OidcSettings::of(settings)?;
 
-        let dir = settings.parse("broker.dir", |text| state_dir(text, home, root))?;
         BucketSettings::check(settings, &dir)?;
         settings.parse(ingest_threads::KEY, ingest_threads::parse)?;
         Ok(Self {

@@ -214,6 +214,11 @@ impl RunningBroker {
         self.services.alerting.alerts.finish_sending();
         self.services.forwarding.stop();
         self.services.metrics.writes.flush_scraped();
+        if let Some(bucket) = self.parts.bucket.as_ref().filter(|_| !handles.others.is_empty()) {
+            bucket.finish_uploads();
+        }
+        // A push that is stored from now on would get no confirmation, and its sender would repeat it.
+        self.services.logs.ingest.close();
         self.services.copies.finish_sending();
 
         // Each loop waits in its own way: in a poll, on a queue, or parked.

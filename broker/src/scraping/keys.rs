@@ -42,6 +42,13 @@ pub(crate) const SCRAPE_KEYS: &[SettingKey] = &[
         help: "Publish the states of Kubernetes' pods and jobs under the names of kube-state-metrics, where that is not collected.",
     },
     SettingKey {
+        name: "broker.kubernetes.nodes",
+        flag: "kubernetes-nodes",
+        env: "STROBE_KUBERNETES_NODES",
+        default: "false",
+        help: "Retire an ephemeral host that is a Kubernetes node when its Node object is deleted, and not before.",
+    },
+    SettingKey {
         name: "broker.kubernetes.monitor_namespaces",
         flag: "kubernetes-monitor-namespaces",
         env: "STROBE_KUBERNETES_MONITOR_NAMESPACES",

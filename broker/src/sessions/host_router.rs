@@ -7,7 +7,7 @@
 //!    +--> waits for a new map, at most WAIT_MAX; Redirect as soon as the owner is heard from here
 //! ```
 //!
-//! So no frame is stored by two brokers because its shard moved. Only the owner accepts a host's frames, unless the agent
+//! So no frame is stored by two brokers because its shard moved, unless its second copy is overdue. Only the owner accepts a host's frames, unless the agent
 //! [cannot reach it](super::fallback). An owner that is [cut off](super::isolation) sends its agents away too.
 //! Frames that another broker has acknowledged leave no hole here: the agent reports them in `Resume`.
 //!
@@ -72,15 +72,17 @@ pub(super) struct WaitingHello {
 struct LeavingSession {
     session: SessionId,
     address: StreamAddress,
-    /// Set if it leaves only because this broker is cut off.
-    probe: Option<IsolationProbe>,
+    /// The broker to try, if it leaves only because this one is cut off.
+    probed: Option<String>,
+    /// From then on, it leaves without the acknowledgements that wait for a second copy. That copy may be
+    /// cut off, and a host that is not read would count as down.
+    deadline: Instant,
 }
 
-#[derive(Clone, Debug)]
-struct IsolationProbe {
-    broker: String,
-    /// Acknowledgements may wait for a copy that is cut off too, so the agent leaves without them then.
-    deadline: Instant,
+impl LeavingSession {
+    fn new(session: SessionId, address: StreamAddress, now: Instant) -> Self {
+        Self { session, address, probed: None, deadline: now + COPY_WAIT_MAX }
+    }
 }
 
 /// An agent that has to leave this broker now.
@@ -158,7 +160,7 @@ impl HostRouter {
         let is_live = |session| agents.live().contains_key(&session);
         for FallbackSession { session, .. } in self.fallbacks.end_stays(is_live, now) {
             let Some(address) = agents.address(session) else { continue };
-            self.leaving.insert(address.conn, LeavingSession { session, address, probe: None });
+            self.leaving.insert(address.conn, LeavingSession::new(session, address, now));
         }
 
         let others_may_lead = unreached.len() > self.map.addresses.len() / 2;
@@ -179,12 +181,11 @@ impl HostRouter {
             probes.sent_count += 1;
             let broker = self.map.address(unreached[probes.sent_count % unreached.len()]);
             let Some((address, broker)) = agents.address(session).zip(broker) else { continue };
-            let probe =
-                IsolationProbe { broker: broker.to_owned(), deadline: now + PROBE_WAIT_MAX };
-            self.leaving.entry(address.conn).or_insert(LeavingSession {
+            self.leaving.entry(address.conn).or_insert_with(|| LeavingSession {
                 session,
                 address,
-                probe: Some(probe),
+                probed: Some(broker.to_owned()),
+                deadline: now + PROBE_WAIT_MAX,
             });
         }
     }
@@ -201,6 +202,7 @@ impl HostRouter {
         map: Arc<ShardMap>,
         agents: &AgentSessions,
         connections: &mut ConnectionTable,
+        now: Instant,
     ) -> bool {
         let brokers_changed = self.map.addresses != map.addresses;
         self.map = map;
@@ -214,9 +216,8 @@ impl HostRouter {
                 }
                 HostPlacement::At { .. } => {
                     self.fallbacks.forget(host);
-                    let leaving =
-                        LeavingSession { session: *session, address: *address, probe: None };
-                    self.leaving.insert(address.conn, leaving);
+                    let leaving = LeavingSession::new(*session, *address, now);
+                    self.leaving.entry(address.conn).or_insert(leaving);
                 }
                 HostPlacement::Here => {
                     self.fallbacks.forget(host);
@@ -290,19 +291,19 @@ impl HostRouter {
         }
 
         // Sessions are compared by connection, because a replay's frames have to be acknowledged too.
-        let unsettled = pipeline.unsettled_sessions().chain(pending_acks.sessions());
-        let unsettled: HashSet<ConnId> =
-            unsettled.filter_map(|session| Some(agents.address(session)?.conn)).collect();
-        let settled = self.leaving.extract_if(.., |conn, leaving| {
-            !unsettled.contains(conn)
-                || leaving.probe.as_ref().is_some_and(|probe| probe.deadline <= now)
+        let conn_of = |session| Some(agents.address(session)?.conn);
+        let unstored: HashSet<ConnId> = pipeline.unsettled_sessions().filter_map(conn_of).collect();
+        let uncopied: HashSet<ConnId> = pending_acks.sessions().filter_map(conn_of).collect();
+        let settled = self.leaving.extract_if(.., |conn, leaving| match leaving.deadline <= now {
+            true => leaving.probed.is_some() || !unstored.contains(conn),
+            false => !unstored.contains(conn) && !uncopied.contains(conn),
         });
         let settled: Vec<LeavingSession> = settled.map(|(_, leaving)| leaving).collect();
 
         let mut dismissals = Vec::new();
-        for LeavingSession { session, address, probe } in settled {
+        for LeavingSession { session, address, probed, .. } in settled {
             let owner = agents.host(session).and_then(|host| self.owner_address(host));
-            if let Some(owner) = owner.or_else(|| probe.map(|probe| probe.broker)) {
+            if let Some(owner) = owner.or(probed) {
                 self.dismissed.insert(address.conn, address);
                 dismissals.push(AgentDismissal { address, owner: Ok(owner) });
             }
@@ -399,3 +400,5 @@ const WAIT_MAX: Duration = Duration::from_secs(4);
 const NO_OWNER: &str = "this host's shard currently has no owner: the brokers have not agreed on one, or have just started";
 const CANNOT_REPLACE: &str = "this broker cannot accept the host in place of its shard's owner";
 const PROBE_WAIT_MAX: Duration = Duration::from_secs(1);
+/// Far more than a copy takes, and too little for the host to count as down.
+const COPY_WAIT_MAX: Duration = Duration::from_secs(2);

@@ -194,7 +194,7 @@ impl LogSessions {
 
         Some(match reply {
             LogReply::Stored => self.window_response(),
-            LogReply::Retry(why) => response(503, why),
+            LogReply::Retry(why) | LogReply::Uncopied(why) => response(503, why),
             LogReply::Refused(why) => response(400, why),
         })
     }

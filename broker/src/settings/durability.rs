@@ -42,11 +42,13 @@ impl DurabilityClasses {
 /// Parses a broker's own class. `wal+peer` is `wal` to the stores, since it holds for all that a broker acknowledges.
 pub(crate) fn broker_class(text: &str) -> Result<Durability, String> {
     match text {
-        WAL_PEER => Ok(Durability::Wal),
-        _ => text.parse().map_err(|_| "expected wal, wal+peer or wal+redis".to_owned()),
+        AUTO | WAL_PEER => Ok(Durability::Wal),
+        _ => text.parse().map_err(|_| "expected auto, wal, wal+peer or wal+redis".to_owned()),
     }
 }
 
+/// `wal+peer` while a partner keeps up, and otherwise `wal`.
+pub(crate) const AUTO: &str = "auto";
 pub(crate) const WAL_PEER: &str = "wal+peer";
 /// The error for `wal+redis` on a broker without a Redis.
 pub(crate) const NO_REDIS: &str = "broker.durability is \"wal+redis\", but this broker has no Redis: set broker.store to a Redis URL, \

@@ -38,8 +38,9 @@ pub(crate) const GENERAL_KEYS: &[SettingKey] = &[
         name: "broker.durability",
         flag: "durability",
         env: "STROBE_DURABILITY",
-        default: "wal",
-        help: "wal: acknowledge once the WAL is on disk. wal+peer: once another broker has it too. \
+        default: "auto",
+        help: "auto: wal+peer while a partner has a copy, and otherwise wal. \
+             wal: acknowledge once the WAL is on disk. wal+peer: once another broker has it too. \
              wal+redis: once Redis has the data too \
              (broker.store must be a Redis URL).",
     },
@@ -141,7 +142,8 @@ pub(crate) const GENERAL_KEYS: &[SettingKey] = &[
         flag: "size-max",
         env: "STROBE_SIZE_MAX",
         default: "20GiB",
-        help: "Limit on stored samples; history is thinned from its old end (16MiB or more).",
+        help: "Limit on stored samples; history is thinned from its old end (16MiB or more). On a large \
+             disk, the default is 25 % of it.",
     },
     SettingKey {
         name: "broker.free_min",

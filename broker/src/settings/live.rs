@@ -2,7 +2,7 @@
 
 use super::config::{BrokerConfig, HotSettings};
 use super::desired::DesiredConfig;
-use super::durability::{Durability, DurabilityClasses, NO_REDIS};
+use super::durability::{AUTO, Durability, DurabilityClasses, NO_REDIS, WAL_PEER};
 use super::running::RunningConfig;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use strobe_promql::QueryLimits;
@@ -126,11 +126,10 @@ pub(crate) fn durability_classes(
     // Locking the key also shuts out the fleet's rules for particular hosts.
     if !config.locked.iter().any(|lock| lock == "*" || lock == DURABILITY) {
         for rule in rules {
-            if rule.durability == super::durability::WAL_PEER {
-                return Err(
-                    "broker.durability = \"wal+peer\" applies to all hosts: set it in [broker]"
-                        .to_owned(),
-                );
+            if let whole @ (AUTO | WAL_PEER) = rule.durability.as_str() {
+                return Err(format!(
+                    "broker.durability = {whole:?} applies to all hosts: set it in [broker]"
+                ));
             }
             classes.some.push((rule.scope.clone(), rule.durability.parse::<Durability>()?));
         }

@@ -12,3 +12,4 @@ pub(crate) mod live;
 mod on_calendar;
 pub(crate) mod running;
 pub(crate) mod scaling;
+pub(crate) mod size_defaults;

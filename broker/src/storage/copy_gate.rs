@@ -1,4 +1,4 @@
-//! How much of the samples' WAL another broker has, for the durability `wal+peer`.
+//! How much of the samples' WAL another broker has, for acknowledging from two disks.
 //!
 //! Remote-write requests wait here on their own threads. Agents' acknowledgements wait in the network loop, and replies
 //! to logs in a gate of their own.
@@ -42,6 +42,13 @@ impl CopyGate {
         self.changed.notify_all();
     }
 
+    /// Returns why nothing is acknowledged, once that has lasted longer than a change of partner.
+    pub(crate) fn obstacle(&self) -> Option<String> {
+        let state = lock(&self.state);
+        (state.is_required && state.trouble.is_some())
+            .then(|| describe_wait(state.trouble.as_deref()))
+    }
+
     /// Returns whether that is news to anybody who waits.
     pub(crate) fn confirm(&self, through: JournalPosition) -> bool {
         let mut state = lock(&self.state);
@@ -59,15 +66,20 @@ impl CopyGate {
             .wait_timeout_while(state, timeout, is_held)
             .unwrap_or_else(PoisonError::into_inner);
         match wait.timed_out() {
-            true => Err(format!(
-                "durability is wal+peer, and {}",
-                state.trouble.as_deref().unwrap_or(CATCHING_UP)
-            )),
+            true => Err(describe_wait(state.trouble.as_deref())),
             false => Ok(()),
         }
     }
 }
 
-pub(crate) const CATCHING_UP: &str = "the copy on another broker is still catching up";
+/// Tells a sender why its data is not acknowledged.
+pub(crate) fn describe_wait(trouble: Option<&str>) -> String {
+    format!(
+        "this broker acknowledges from two disks (wal+peer), and {}",
+        trouble.unwrap_or(CATCHING_UP)
+    )
+}
+
+const CATCHING_UP: &str = "the copy on another broker is still catching up";
 const WAIT: Duration = Duration::from_secs(10);
 const WAIT_IN_TROUBLE: Duration = Duration::from_secs(1);

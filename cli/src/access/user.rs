@@ -129,9 +129,12 @@ pub(crate) fn run(command: &UserCommand) -> Result<String, CliError> {
             Ok(link_text(dashboard.as_deref().or(link.dashboard.as_deref()), &link.path))
         }
         UserCommand::Link { to, dashboard, browser: false } => {
-            let SetupToken { token } =
+            let SetupToken { token, dashboard: own } =
                 parse_answer(&to.call("POST", "/api/strobe/v1/setup/link", "")?)?;
-            Ok(link_text(dashboard.as_deref(), &format!("/#/setup?token={token}")))
+            Ok(link_text(
+                dashboard.as_deref().or(own.as_deref()),
+                &format!("/#/setup?token={token}"),
+            ))
         }
     }
 }

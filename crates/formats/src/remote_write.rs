@@ -20,7 +20,7 @@ pub mod second_version;
 mod tally;
 
 pub use crate::protobuf::MalformedProtobuf;
-pub use raw::{RawSeries, compress, put_labels, visit_raw_series};
+pub use raw::{RawSeries, compress, put_labels, visit_raw_series, with_label};
 pub use tally::{RefusalReason, TimeBounds, WriteTally};
 
 use crate::protobuf::{MessageFields, put_bytes, put_double, put_int64};

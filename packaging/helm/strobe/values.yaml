@@ -47,7 +47,8 @@ service:
 agent:
   enabled: true
   image: { repository: "", tag: "", pullPolicy: IfNotPresent }
-  # A node is retired after this much silence; "0" is never. Only the value at the first installation counts.
+  # A node is retired when its Node object is deleted. If the brokers have missed that, it is retired after this much
+  # silence. "0" retires no node. Only the value at the first installation counts.
   retireAfter: 15m
   # The node's directory for the agent's identity, spool and log positions. The default is /var/lib/strobe-NAMESPACE-RELEASE.
   stateDirectory: ""

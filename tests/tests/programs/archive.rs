@@ -314,3 +314,20 @@ fn evicted_history_survives_a_failure_a_deletion_and_a_drain_in_a_cluster() {
     assert_says(&strobe(&restore), "choose one with --id");
     assert_says(&strobe(&format!("{restore} --id {}", folder(&site, 1))), "broker 2 of cluster");
 }
+
+#[test]
+fn a_clean_stop_uploads_what_the_archive_lacks() {
+    let work = Folder::new("last-upload");
+    fs::create_dir(work.path().join("archive")).unwrap();
+    let flags = format!("--archive {}/archive --archive-unencrypted", work.text());
+    let mut site = start(&flags, |_| {});
+    sync(&site, 0);
+    let mut sent = Acknowledged::new();
+    sent.send_to_each(&site.http);
+    site.cluster.stop();
+
+    let restored = start(&flags, |dir| {
+        assert_says(&strobe(&format!("restore {}/archive --dir {dir}", work.text())), "Restored");
+    });
+    sent.assert_at(&restored.http[0]);
+}

@@ -192,4 +192,10 @@ fn an_edited_channel_keeps_its_secrets_and_one_without_a_recipient_is_refused() 
 
     let chat = ["alerts", "add-channel", "chat", "rocketchat", "token=a", "token_id=b"];
     assert!(strobe.command(&chat).unwrap_err().contains("needs a recipient"));
+    assert!(
+        strobe
+            .command(&[&chat[..], &["channel=ops"]].concat())
+            .unwrap_err()
+            .contains("set `api_url`")
+    );
 }

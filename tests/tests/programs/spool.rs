@@ -64,3 +64,42 @@ fn a_broker_that_is_away_costs_no_frame_and_neither_does_a_restart_meanwhile() {
         assert!(100 < last, "{last}");
     }
 }
+
+/// The ring would last for two minutes, but does not outlast the agent.
+#[test]
+fn an_agent_that_is_killed_during_an_outage_has_spooled_its_rows() {
+    let folder = Folder::new("spool-killed");
+    let path = |name: &str| folder.path().join(name).display().to_string();
+    let (broker_dir, agent_dir, listen) = (path("broker"), path("agent"), free_address());
+    let start_broker = || {
+        let mut broker =
+            Process::start("strobe-broker", &["--dir", &broker_dir, "--broker-listen", &listen]);
+        broker.line();
+        broker
+    };
+    let mut broker = start_broker();
+    let (_, token, _) = run("strobe", &["token", "create", "--dir", &broker_dir]);
+    let start_agent = || {
+        Process::start(
+            "strobe-agent",
+            &["--broker", &listen, "--token", token.trim(), "--dir", &agent_dir],
+        )
+    };
+    let mut agent = start_agent();
+    wait("frames come", || {
+        metrics(&broker_dir).is_some_and(|said| sum(&said, "strobe_broker_frames_stored_total") > 0)
+    });
+
+    assert!(broker.terminate());
+    pause(20_000);
+    agent.kill();
+    let spool = folder.path().join("agent/spool");
+    assert!(spool.exists());
+
+    let _broker = start_broker();
+    let _agent = start_agent();
+    wait("all of it was sent", || !spool.exists());
+    let (_, count, _) =
+        run("strobe", &["query", "count_over_time(node_load1[1h])", "--dir", &broker_dir]);
+    assert!(count.split_whitespace().last().unwrap().parse::<u32>().unwrap() >= 12, "{count}");
+}

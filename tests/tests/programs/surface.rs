@@ -301,6 +301,7 @@ const ROUTES: &[&str] = &[
     "/",
     "/-/healthy",
     "/-/ready",
+    "/-/writable",
     "/metrics",
     "/nothing",
     "/live",

@@ -10,6 +10,8 @@ use strobe_wire::settings::{Settings, SettingsError};
 #[derive(Clone, Debug, Default)]
 pub struct AccessConfig {
     pub(crate) asks_sign_in: bool,
+    /// Whether those have to sign in who are neither root nor Strobe's own user, or come through a proxy.
+    pub(crate) asks_other_users: bool,
     pub(crate) uses_fleet_certificate: bool,
     pub(crate) client_authority: Option<ClientAuthority>,
     pub(crate) trusted_proxies: NetworkList,
@@ -66,6 +68,7 @@ impl AccessConfig {
 
         Ok(Self {
             asks_sign_in,
+            asks_other_users: !asks_sign_in && settings.text("viz.sign_in") == "auto",
             uses_fleet_certificate,
             client_authority,
             trusted_proxies,
@@ -73,7 +76,7 @@ impl AccessConfig {
         })
     }
 
-    /// Returns whether people and programs have to sign in.
+    /// Returns whether all people and programs have to sign in.
     #[must_use]
     pub fn asks_sign_in(&self) -> bool {
         self.asks_sign_in

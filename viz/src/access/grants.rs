@@ -8,7 +8,7 @@ use std::collections::{HashMap, VecDeque};
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, TryRecvError};
-use strobe_broker::dashboard::GRANT_PATH;
+use strobe_broker::dashboard::{GRANT_FOR_WRITE, GRANT_PATH};
 use strobe_wire::message::{ApiResponse, HttpAnswer, RequestOrigin};
 
 use crate::backend::{BrokerBackend, CallerHandle, get_request, unavailable};
@@ -25,6 +25,13 @@ pub(crate) struct GrantQueue {
 pub(crate) struct FinishedCheck {
     pub(crate) slot: usize,
     pub(crate) answer: HttpAnswer,
+}
+
+/// What a client is about to do. A refused write is answered so that the sender keeps its data.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum GrantPurpose {
+    Write,
+    Other,
 }
 
 /// What the broker's answer means.
@@ -50,6 +57,7 @@ pub(crate) struct KnownCredentials {
 struct WaitingCheck {
     slot: usize,
     origin: RequestOrigin,
+    purpose: GrantPurpose,
 }
 
 struct InFlightCheck {
@@ -63,8 +71,8 @@ impl GrantQueue {
         Self { backend, waker, waiting: VecDeque::new(), in_flight: Vec::new() }
     }
 
-    pub(crate) fn push(&mut self, slot: usize, origin: RequestOrigin) {
-        self.waiting.push_back(WaitingCheck { slot, origin });
+    pub(crate) fn push(&mut self, slot: usize, origin: RequestOrigin, purpose: GrantPurpose) {
+        self.waiting.push_back(WaitingCheck { slot, origin, purpose });
     }
 
     /// Whether a check could be sent now.
@@ -75,9 +83,13 @@ impl GrantQueue {
     /// Returns a finished check if there is one.
     pub(crate) fn poll(&mut self) -> Option<FinishedCheck> {
         while self.in_flight.len() < IN_FLIGHT_MAX
-            && let Some(WaitingCheck { slot, origin }) = self.waiting.pop_front()
+            && let Some(WaitingCheck { slot, origin, purpose }) = self.waiting.pop_front()
         {
-            let (request, caller) = (get_request(GRANT_PATH), CallerHandle::default());
+            let caller = CallerHandle::default();
+            let mut request = get_request(GRANT_PATH);
+            if purpose == GrantPurpose::Write {
+                GRANT_FOR_WRITE.clone_into(&mut request.query);
+            }
 
             // A broker in this process answers from memory, in microseconds.
             let BrokerBackend::Remote(remote) = &self.backend else {

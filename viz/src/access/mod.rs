@@ -6,3 +6,4 @@
 
 pub(crate) mod config;
 pub(crate) mod grants;
+pub(crate) mod local_users;

@@ -23,8 +23,12 @@ pub fn proxy_headers(lines: &[u8], limits: &FrontLimits) {
     let bytes = [b"POST / HTTP/1.1\r\nHost: localhost\r\n", lines, b"\r\n\r\n"].concat();
 
     for ip in [Ipv4Addr::LOCALHOST, Ipv4Addr::new(127, 0, 0, 2)] {
-        let peer =
-            ConnectionPeer { address: (ip, 1).into(), is_https: false, access: access.clone() };
+        let peer = ConnectionPeer {
+            address: (ip, 1).into(),
+            is_https: false,
+            access: access.clone(),
+            user: None,
+        };
         let parsed = head::parse(&bytes, limits, &HostPolicy::default(), &peer);
         let Ok(ParsedHead { origin, client, .. }) = parsed else { continue };
 

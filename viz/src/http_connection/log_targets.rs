@@ -12,10 +12,11 @@ pub(super) fn rewrite(
 ) -> Result<String, HttpRefusal> {
     let path = target.split('?').next().unwrap_or_default();
     let separator = if path == target { '?' } else { '&' };
+    let tenant = headers.one("x-scope-orgid")?;
     if RULER_PREFIXES.iter().any(|prefix| path.starts_with(prefix)) {
         // Loki allows the same characters, and none of them needs an escape.
         let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"!-_.*'()".contains(&byte);
-        return match headers.one("x-scope-orgid")? {
+        return match tenant {
             "" => Ok(target.to_owned()),
             tenant if tenant.bytes().all(is_allowed) => {
                 Ok(format!("{target}{separator}{TENANT_PARAM}={tenant}"))

@@ -1,8 +1,9 @@
 //! Works out who sent a head: from the connection, and from the headers that this peer may be believed in.
 
+use crate::access::local_users::LocalUser;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
-use strobe_wire::message::RequestOrigin;
+use strobe_wire::message::{OriginDetails, RequestOrigin};
 
 use super::headers::{RequestHeaders, split_authority};
 use crate::access::config::AccessConfig;
@@ -12,15 +13,27 @@ pub(crate) struct ConnectionPeer {
     pub(crate) address: SocketAddr,
     pub(crate) is_https: bool,
     pub(crate) access: Arc<AccessConfig>,
+    /// `None` unless the listener tells local users apart.
+    pub(crate) user: Option<LocalUser>,
 }
 
 impl Default for ConnectionPeer {
     fn default() -> Self {
-        Self { address: (Ipv4Addr::UNSPECIFIED, 0).into(), is_https: false, access: Arc::default() }
+        Self {
+            address: (Ipv4Addr::UNSPECIFIED, 0).into(),
+            is_https: false,
+            access: Arc::default(),
+            user: None,
+        }
     }
 }
 
 impl ConnectionPeer {
+    /// Returns whether all requests on the connection have to sign in.
+    pub(crate) fn asks_sign_in(&self) -> bool {
+        self.access.asks_sign_in || self.user.as_ref().is_some_and(|user| !user.is_trusted)
+    }
+
     pub(super) fn is_proxy(&self) -> bool {
         self.access.trusted_proxies.contains(self.address.ip())
     }
@@ -45,15 +58,25 @@ impl ConnectionPeer {
         let user_agent = headers.all("user-agent").next().unwrap_or_default();
         let (user_agent, _) =
             user_agent.split_at(user_agent.floor_char_boundary(USER_AGENT_BYTES_MAX));
+        // A proxy that root runs would lend root's rights to all its clients.
+        let is_forwarded = PROXY_HEADERS.iter().any(|name| headers.all(name).next().is_some());
+        let local_user = self.user.as_ref().filter(|user| !user.is_trusted || is_forwarded);
+        let details = OriginDetails {
+            local_user: local_user.map(|user| user.name.clone()).unwrap_or_default(),
+            // Two such headers are refused with the target.
+            tenant: headers.one("x-scope-orgid").unwrap_or_default().to_owned(),
+        };
+
         let mut origin = RequestOrigin {
             address: self.client_address(headers).to_string(),
             // Of two Authorization headers neither is believed: a proxy before us may have checked the other.
             authorization: headers.one("authorization").unwrap_or_default().to_owned(),
             cookie: headers.cookies(),
-            asks_sign_in: self.access.asks_sign_in,
+            asks_sign_in: self.access.asks_sign_in || local_user.is_some(),
             is_secure: self.is_https,
             host: host.to_owned(),
             user_agent: user_agent.to_owned(),
+            details,
             ..RequestOrigin::default()
         };
         if !self.is_proxy() {
@@ -89,3 +112,4 @@ fn parse_address(text: &str) -> Option<IpAddr> {
 }
 
 const USER_AGENT_BYTES_MAX: usize = 256;
+const PROXY_HEADERS: [&str; 3] = ["forwarded", "x-forwarded-for", "x-real-ip"];

@@ -351,8 +351,12 @@ fn guarded(from: &str, method: &str, headers: &str) -> Result<RequestOrigin, u16
         proxy_user_header: "X-User".into(),
         ..Default::default()
     };
-    let peer =
-        ConnectionPeer { address: from.parse().unwrap(), is_https: true, access: access.into() };
+    let peer = ConnectionPeer {
+        address: from.parse().unwrap(),
+        is_https: true,
+        access: access.into(),
+        user: None,
+    };
     let text = format!("{method} / HTTP/1.1\r\nHost: strobe.example:7800\r\n{headers}\r\n\r\n");
     let parsed = head::parse(text.as_bytes(), &limits(), &policy(), &peer);
     parsed.map(|parsed| parsed.origin).map_err(|refusal| refusal.status)

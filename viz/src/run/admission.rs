@@ -7,7 +7,7 @@ use strobe_promql::LabelScope;
 use strobe_wire::message::HttpAnswer;
 
 use super::{EventLoop, wall_ms};
-use crate::access::grants::{FinishedCheck, GrantVerdict};
+use crate::access::grants::{FinishedCheck, GrantPurpose, GrantVerdict};
 use crate::client::{ClientProtocol, StreamLease};
 use crate::counters::VizCounters;
 use crate::http_connection::{HttpMethod, HttpRefusal, RequestHead, has_session};
@@ -58,7 +58,9 @@ impl EventLoop {
         };
 
         if client.is_being_checked {
-            self.head_checks.push(slot, origin.clone());
+            let is_write = matches!(head, RequestHead::Request { request, .. } if WorkerPool::of_member(request).is_for_writes());
+            let purpose = if is_write { GrantPurpose::Write } else { GrantPurpose::Other };
+            self.head_checks.push(slot, origin.clone(), purpose);
             return false;
         }
         self.release_head(slot, now);
@@ -93,7 +95,7 @@ impl EventLoop {
 
             // The certificate may have expired since the handshake.
             client.read_certificate(wall_ms());
-            self.stream_checks.push(slot, client.origin());
+            self.stream_checks.push(slot, client.origin(), GrantPurpose::Other);
         }
     }
 
@@ -114,7 +116,9 @@ impl EventLoop {
             // A stranger's small request goes on: it may be for a page, or a sign-in.
             (RequestHead::Request { .. }, _) => !client.is_stranger || may_be_small(head),
             (RequestHead::Upgrade { .. }, GrantVerdict::Reader(_)) => true,
-            (RequestHead::Upgrade { .. }, GrantVerdict::Unknown) => !self.access.asks_sign_in,
+            (RequestHead::Upgrade { .. }, GrantVerdict::Unknown) => {
+                !client.http.origin().asks_sign_in
+            }
             (RequestHead::Upgrade { .. }, _) => false,
         };
         if !is_admitted && verdict == GrantVerdict::Unknown && answer.response.status < 500 {
@@ -202,7 +206,7 @@ impl EventLoop {
             GrantVerdict::Reader(only) => only,
             GrantVerdict::Stranger => return self.end_stream(slot, StreamEnding::SignedOut),
             GrantVerdict::Forbidden => return self.end_stream(slot, StreamEnding::Forbidden),
-            GrantVerdict::Unknown if self.access.asks_sign_in => return,
+            GrantVerdict::Unknown if client.http.origin().asks_sign_in => return,
             // An open listener's streams outlast the broker.
             GrantVerdict::Unknown => lease.only.clone(),
         };

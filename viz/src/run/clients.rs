@@ -96,6 +96,7 @@ impl EventLoop {
                     address,
                     is_https: tls.is_some(),
                     access: Arc::clone(&self.access),
+                    user: self.access.asks_other_users.then(|| self.local_users.identify(&stream)),
                 };
                 let now = self.now_ms();
                 self.clients[slot] =
@@ -176,6 +177,10 @@ impl EventLoop {
                     self.live.open(WatcherId(slot));
                 }
             }
+            HttpEvent::Request(_) if self.closing_until_ms.is_some() => {
+                let why = "Strobe is stopping; retry later".to_owned();
+                self.refuse(slot, &HttpRefusal { status: 503, why }, now);
+            }
             HttpEvent::Request(request) => {
                 VizCounters::increment(&self.counters.requests);
 
@@ -184,7 +189,7 @@ impl EventLoop {
                 client.response_due_ms = Some(now + RESPONSE_TIMEOUT_MS);
                 let (method, keep_alive) = (request.method, request.keep_alive);
                 let target = ResponseTarget::Client { slot, method, keep_alive };
-                let pool = match self.access.asks_sign_in {
+                let pool = match client.http.origin().asks_sign_in {
                     true => WorkerPool::of(&request, client.is_stranger),
                     false => WorkerPool::of_member(&request),
                 };

@@ -16,11 +16,13 @@ mod requests;
 mod strangers;
 mod tails;
 
+use crate::access::local_users::LocalUsers;
 use crate::client::HeldBytes;
 use mio::net::TcpListener;
 use mio::{Events, Interest, Poll, Token, Waker};
 use nix::sys::socket::{Backlog, listen};
 use std::collections::BTreeMap;
+use std::io::IsTerminal;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -51,6 +53,7 @@ pub struct VizServer {
     router: Router,
     stop: Arc<AtomicBool>,
     waker: Arc<Waker>,
+    event_loop: Option<JoinHandle<()>>,
     threads: Vec<JoinHandle<()>>,
     /// Stopped when dropped, which is after `threads` have been joined.
     _workers: HttpWorkers,
@@ -86,6 +89,14 @@ pub enum VizError {
     Io(#[from] io::Error),
 }
 
+fn bind(addr: SocketAddr) -> Result<TcpListener, VizError> {
+    let listener = TcpListener::bind(addr).map_err(|source| VizError::Listen { addr, source })?;
+
+    // After a restart, all senders connect at once.
+    listen(&listener, Backlog::MAXALLOWABLE).map_err(io::Error::from)?;
+    Ok(listener)
+}
+
 impl VizServer {
     /// Binds the address, and starts the workers, the event loop and the threads that serve it.
     ///
@@ -100,10 +111,7 @@ impl VizServer {
         if !access.uses_fleet_certificate {
             config.check()?;
         }
-        let mut listener = TcpListener::bind(config.listen)
-            .map_err(|source| VizError::Listen { addr: config.listen, source })?;
-        // After a restart, all senders connect at once.
-        listen(&listener, Backlog::MAXALLOWABLE).map_err(io::Error::from)?;
+        let mut listener = bind(config.listen)?;
         config.connections_max = capacity::possible_connections(config.connections_max);
         let addr = listener.local_addr()?;
         let url = config.url(&access, addr);
@@ -137,11 +145,13 @@ impl VizServer {
             policy: HostPolicy { names: config.names.clone() },
             access: Arc::new(access),
             known: KnownCredentials::default(),
+            local_users: LocalUsers::new(),
             head_checks: GrantQueue::new(backend.clone(), Arc::clone(&waker)),
             stream_checks: GrantQueue::new(backend.clone(), Arc::clone(&waker)),
             tls,
             listener,
             accept_at_ms: None,
+            closing_until_ms: None,
             poll,
             requests,
             clients: Vec::new(),
@@ -163,8 +173,10 @@ impl VizServer {
 
         // From here on a failure drops the server, which ends the threads that have started.
         let (stop, threads) = (Arc::default(), Vec::new());
-        let mut server = Self { addr, url, router, stop, waker, threads, _workers: workers };
+        let mut server =
+            Self { addr, url, router, stop, waker, event_loop: None, threads, _workers: workers };
         server.spawn("viz", move |stop| event_loop.run(stop))?;
+        server.event_loop = server.threads.pop();
 
         // mio cannot poll the feed, so a thread waits on it and wakes the loop.
         if let Some(feed) = server.router.backend.subscribe() {
@@ -200,8 +212,12 @@ impl VizServer {
         let url = &self.url;
         let mut lines = Vec::new();
         match access.asks_sign_in.then(|| self.router.backend.setup_token()) {
-            // A fragment is sent to no server, so the token gets into no proxy's log.
-            Some(Ok(Some(token))) => {
+            // Others may read a log, so the link goes only to a terminal.
+Some(Ok(Some(_))) if !io::stdout().is_terminal() => lines.push(format!(
+                "To make the first administrator, run this on the broker's machine: strobe user link {url}"
+)),
+// A fragment is sent to no server, so the token gets into no proxy's log.
+Some(Ok(Some(token))) => {
                 lines.push(format!("Make the first administrator: {url}/#/setup?token={token}"));
             }
             Some(Err(_)) => lines.push(NO_SETUP_LINK.to_owned()),
@@ -236,6 +252,17 @@ impl VizServer {
         self.addr
     }
 
+    /// Answers the writes that the broker is storing, and closes all connections. The broker must still be reachable.
+    pub fn close(&mut self) {
+        self.stop.store(true, Ordering::Release);
+        if let Err(error) = self.waker.wake() {
+            log::error!("cannot wake the dashboard's event loop: {error}");
+        }
+        if self.event_loop.take().is_some_and(|thread| thread.join().is_err()) {
+            log::error!("the dashboard's event loop panicked");
+        }
+    }
+
     /// Ends all threads and closes all connections.
     pub fn stop(self) {
         drop(self);
@@ -244,10 +271,7 @@ impl VizServer {
 
 impl Drop for VizServer {
     fn drop(&mut self) {
-        self.stop.store(true, Ordering::Release);
-        if let Err(error) = self.waker.wake() {
-            log::error!("cannot wake the dashboard's event loop: {error}");
-        }
+        self.close();
 
         // The loop's end drops the receiver of the updates, which frees a feed thread that is blocked on
         // sending.
@@ -298,6 +322,7 @@ struct EventLoop {
     policy: HostPolicy,
     access: Arc<AccessConfig>,
     known: KnownCredentials,
+    local_users: LocalUsers,
     head_checks: GrantQueue,
     stream_checks: GrantQueue,
     /// `None` if the listener speaks plain HTTP.
@@ -305,6 +330,8 @@ struct EventLoop {
     listener: TcpListener,
     /// When to try again after a failed accept.
     accept_at_ms: Option<u64>,
+    /// Set once it is to stop: until when it waits for the answers to writes.
+    closing_until_ms: Option<u64>,
     poll: Poll,
     requests: RequestQueue,
     /// The connections by slot. A slot also gives a connection its token and its watcher's id.
@@ -335,7 +362,7 @@ impl EventLoop {
         let mut expired_ms = 0;
         let mut ticked_ms = 0;
 
-        while !stop.load(Ordering::Acquire) {
+        while !(stop.load(Ordering::Acquire) && self.has_closed()) {
             let wait_ms =
                 self.next_tail_ms().map_or(CADENCE_MS, |due| due.saturating_sub(self.now_ms()));
             match self.poll.poll(&mut events, Some(Duration::from_millis(wait_ms.min(CADENCE_MS))))
@@ -386,6 +413,16 @@ impl EventLoop {
         }
     }
 
+    /// Begins to close. A sender whose stored write gets no answer repeats it, and not every write can be recognised.
+    fn has_closed(&mut self) -> bool {
+        let now = self.now_ms();
+        let awaits_answer = |client: &ClientConnection| {
+            client.is_sender && (client.response_due_ms.is_some() || client.out.unsent() > 0)
+        };
+        now >= *self.closing_until_ms.get_or_insert(now + CLOSING_MS_MAX)
+            || !self.clients.iter().flatten().any(awaits_answer)
+    }
+
     fn take_updates(&mut self) {
         for _ in 0..UPDATES_PER_TURN_MAX {
             let Ok(update) = self.updates.try_recv() else { return };
@@ -417,6 +454,8 @@ const FIRST_CLIENT: usize = 3;
 /// How often time-outs are checked.
 const CADENCE_MS: u64 = 250;
 const TICK_MS: u64 = 1_000;
+/// Longer than a write waits for a change of partner.
+const CLOSING_MS_MAX: u64 = 5_000;
 const CERTIFICATE_CHECK: Duration = Duration::from_secs(2);
 const OPEN_RIGHTS: &str = "can read everything and write samples";
 const NO_SETUP_LINK: &str =

@@ -33,7 +33,11 @@ impl HttpWorkers {
     pub(crate) fn bind(config: &VizConfig, access: &AccessConfig) -> io::Result<Self> {
         let bind = |socket: &std::path::Path| Server::http_unix(socket).map_err(io::Error::other);
         let BoundSocket { dir, server } = SocketDir::create_with(&config.dir, bind)?;
-        let pools: &[_] = if access.asks_sign_in { &WorkerPool::ALL } else { &WorkerPool::OPEN };
+        let pools: &[_] = if access.asks_sign_in || access.asks_other_users {
+            &WorkerPool::ALL
+        } else {
+            &WorkerPool::OPEN
+        };
         Ok(Self { threads: Vec::new(), pools, server: Arc::new(server), dir })
     }
 

@@ -84,13 +84,18 @@ fn a_dashboard_is_not_ready_if_its_broker_stops_or_does_not_answer() {
     let viz = viz(&folder, BrokerBackend::Remote(remote));
     let address = viz.addr();
 
-    for (status, body, expected) in
-        [(502, "", 503), (504, "", 503), (503, "Strobe is stopping.", 503), (503, "busy", 200)]
+    let (text, json) = ("text/plain; charset=utf-8", "application/json");
+    for (status, content_type, expected) in
+        [(502, json, 503), (504, json, 503), (503, text, 503), (503, json, 200)]
     {
         let client = std::thread::spawn(move || get(address, "/-/ready"));
         while !client.is_finished() {
             if let Some(call) = link.call() {
-                call.answer(ApiResponse { status, content_type: String::new(), body: body.into() });
+                call.answer(ApiResponse {
+                    status,
+                    content_type: content_type.to_owned(),
+                    body: Vec::new(),
+                });
             }
             std::thread::yield_now();
         }

@@ -88,7 +88,7 @@ test("the host and cluster pages say why they have no data, and recover without 
 });
 
 test("a separate dashboard below the path of a proxy shows this machine, live and in the past", async (t) => {
-  const dashboard = new URL(await startSeparateDashboard(t, strobe));
+  const dashboard = new URL(await startSeparateDashboard(t, strobe, ["--sign-in", "never"]));
   const port = await startNginx(t, RECIPE.replace("127.0.0.1:7800", dashboard.host), "http");
   const act = async (page) => {
     await isLive(page);

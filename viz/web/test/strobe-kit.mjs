@@ -70,12 +70,12 @@ export async function startStrobe({ rules, routing, scraping, args = [], env }) 
 }
 
 /** Starts a `strobe-viz` for the broker of `strobe`, which ends with the test. Returns its URL. */
-export async function startSeparateDashboard(t, strobe) {
+export async function startSeparateDashboard(t, strobe, moreArgs = []) {
   const dir = temporaryDir();
   const listen = await freeAddress("tcp");
   const token = (await strobe.command("token", "create")).trim();
   const args = ["--broker", strobe.quic, "--token", token, "--dir", dir, "--listen", listen];
-  const viz = new Program(programPath("strobe-viz"), args);
+  const viz = new Program(programPath("strobe-viz"), [...args, ...moreArgs]);
   t.after(() => viz.kill());
 
   const url = `http://${listen}`;

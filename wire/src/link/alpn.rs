@@ -33,7 +33,7 @@ impl Alpn {
     fn versions(self) -> &'static [&'static [u8]] {
         match self {
             Self::Agent => &[b"strobe-agent/5"],
-            Self::Viz => &[b"strobe-viz/2"],
+            Self::Viz => &[VIZ_WITH_DETAILS, b"strobe-viz/2"],
             Self::Peer => &[b"strobe-peer/1"],
             Self::Enrol => &[ENROL_WITH_FEATURES, b"strobe-enrol/1"],
         }
@@ -63,5 +63,7 @@ pub(super) fn negotiated_protocol(quic: &quinn_proto::Connection) -> Option<Vec<
 const ALL: [Alpn; 4] = [Alpn::Agent, Alpn::Viz, Alpn::Peer, Alpn::Enrol];
 /// The version that has `Join`, `AskTerms` and `Terms`.
 pub(super) const ENROL_WITH_FEATURES: &[u8] = b"strobe-enrol/2";
+/// The version that has `OriginDetails`.
+pub(super) const VIZ_WITH_DETAILS: &[u8] = b"strobe-viz/3";
 const RETIRED: [&[u8]; 5] =
     [b"strobe-agent/4", b"strobe-agent/3", b"strobe-agent/2", b"strobe-agent/1", b"strobe-viz/1"];

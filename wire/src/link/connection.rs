@@ -48,6 +48,12 @@ impl QuicLink {
         protocol.as_deref() == Some(alpn::ENROL_WITH_FEATURES)
     }
 
+    /// Returns whether both ends of a dashboard's connection know `OriginDetails`.
+    pub fn knows_origin_details(&mut self, conn: ConnId) -> bool {
+        let protocol = self.slot(conn).and_then(|slot| alpn::negotiated_protocol(&slot.quic));
+        protocol.as_deref() == Some(alpn::VIZ_WITH_DETAILS)
+    }
+
     /// Returns the SHA-256 of the peer's certificate, or `None` for an enrolling client. Two connections
     /// with the same result hold the same private key.
     pub fn certificate(&mut self, conn: ConnId) -> Option<[u8; 32]> {

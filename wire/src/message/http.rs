@@ -30,6 +30,18 @@ pub struct RequestOrigin {
     pub certificate: Option<ClientCertificate>,
     /// The user whom a trusted proxy has signed in.
     pub proxy_user: String,
+    /// It travels in a message of its own, which version 0.1.3 does not know.
+    #[rkyv(with = rkyv::with::Skip)]
+    pub details: OriginDetails,
+}
+
+/// More about the sender of a request. An empty field is absent.
+#[derive(Archive, Serialize, Deserialize, Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub struct OriginDetails {
+    /// The client's Unix user, if it has to sign in at a loopback listener that Strobe's own user need not.
+    pub local_user: String,
+    /// The value of the `X-Scope-OrgID` header.
+    pub tenant: String,
 }
 
 /// What a verified client certificate says of its holder.

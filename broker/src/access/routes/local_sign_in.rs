@@ -44,7 +44,8 @@ pub(crate) fn redeem(
 ) -> Result<Json<LocalCredential>, ServiceError> {
     if !accepts_links(call.requester.origin()) {
         return Err(ServiceError::forbidden(
-            "this link works only on loopback, at a dashboard that needs no sign-in",
+            "this link works only on loopback, for a browser that needs no sign-in; sign in, or create the first \
+             account with `strobe user link`",
         ));
     }
     let credential = call.services.auth.redeem_local_link(&form.token)?;

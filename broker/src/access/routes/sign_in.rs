@@ -9,6 +9,7 @@ use crate::http::audit_event::AuditNote;
 use crate::http::body::{EmptyObject, Form, Json};
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
+use crate::system::threads::lock;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -50,6 +51,8 @@ pub(crate) struct SignedInUser {
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct SetupToken {
     pub token: String,
+    /// The URL of the dashboard in the broker's process, if there is one.
+    pub dashboard: Option<String>,
 }
 
 pub(crate) fn with_password(
@@ -106,7 +109,7 @@ pub(crate) fn setup_link(
     let token = call.services.auth.setup_token().ok_or_else(|| {
         ServiceError::refused("an administrator already exists; add another with `strobe user add`")
     })?;
-    Ok(Json(SetupToken { token }))
+    Ok(Json(SetupToken { token, dashboard: lock(&call.services.dashboard_url).clone() }))
 }
 
 pub(crate) fn change_password(

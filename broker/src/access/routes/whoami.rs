@@ -30,13 +30,15 @@ pub(crate) struct RequesterDescription {
     has_password: bool,
     sign_in: SignInStatus,
     may: RequesterRights,
-    /// `null` unless the requester is an administrator, or could use a local link.
+    /// `null` unless the requester is an administrator, or is on the broker's machine.
     command: Option<OperatorCommand>,
 }
 
 #[derive(Serialize, JsonSchema)]
 struct SignInStatus {
     required: bool,
+    /// The client's Unix user, if it has to sign in only because it is another user than Strobe's, or a proxy.
+    local_user: Option<String>,
     /// Whether there is no administrator yet.
     needs_setup: bool,
     /// Whether a link from `strobe user link --browser` would work for this client.
@@ -70,6 +72,7 @@ pub(crate) fn describe(
     let requester = call.requester;
     let may = |access: RouteAccess| access.admits_requester(requester);
     let has_local_link = accepts_links(requester.origin());
+    let local_user = Some(&requester.origin().details.local_user).filter(|name| !name.is_empty());
 
     // A browser that has not signed in yet has no problem, whatever it sends for a proxy.
     let problem = (requester.problem())
@@ -87,6 +90,7 @@ pub(crate) fn describe(
         has_password: requester.user().is_some_and(|user| user.hash.is_some()),
         sign_in: SignInStatus {
             required: requester.origin().asks_sign_in,
+            local_user: local_user.cloned(),
             needs_setup: call.services.auth.directory().administrator_count == 0,
             has_local_link,
             sso: call.services.sign_on.as_ref().map(|service| service.settings.label.clone()),
@@ -101,8 +105,11 @@ pub(crate) fn describe(
             hosts: may(RouteAccess::Operate) && only(call).is_none(),
             administer: may(RouteAccess::Administer),
         },
-        command: (has_local_link || may(RouteAccess::Administer))
-            .then(|| call.services.command.clone()),
+        command: match local_user {
+            Some(_) => Some(call.services.command.under_sudo()),
+            None => (has_local_link || may(RouteAccess::Administer))
+                .then(|| call.services.command.clone()),
+        },
     }))
 }
 

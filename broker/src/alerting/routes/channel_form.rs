@@ -15,7 +15,6 @@ use crate::http::requester::RequesterRole;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use std::cell::RefCell;
 use std::collections::BTreeMap;
 use strobe_rules::rule_file::to_yaml;
 
@@ -89,19 +88,16 @@ pub(crate) fn add(
         ServiceError::invalid(r#"expected JSON like {"name":…,"kind":…,"settings":{…}}"#)
     })?;
 
-    let warnings = RefCell::new(Vec::new());
     edit_receivers(call, |receivers| {
         if channel.replace {
             let old = receivers.iter_mut().find(|other| other.receiver["name"] == channel.name);
             let old = old.ok_or_else(|| ServiceError::not_found(NO_SUCH_CHANNEL))?;
             let edited = channel.with_secrets_of(&old.to_form())?;
             *old = edited.to_stored()?;
-            warnings.replace(edited.warnings());
             return Ok(());
         }
 
         let added = channel.to_stored()?;
-        warnings.replace(channel.warnings());
         let is_in_file = call.services.documents.current().routing_config().defines(&channel.name);
         if is_in_file || receivers.iter().any(|other| other.receiver["name"] == channel.name) {
             return Err(ServiceError::conflict(format!(
@@ -119,9 +115,8 @@ pub(crate) fn add(
     let after = Some(json!({ "kind": channel.kind, "filter": channel.filter }));
     call.note(AuditNote { after, ..AuditNote::default() });
 
-    let mut warnings = warnings.take();
     let filter = parse_matchers(&channel.filter)?;
-    warnings.extend(unknown_host_warnings(call, &filter));
+    let mut warnings = Vec::from_iter(unknown_host_warnings(call, &filter));
     warnings.extend(futility_warning(&filter));
     Ok(Json(SavedChannel { name: channel.name, warnings }))
 }
@@ -333,13 +328,6 @@ impl NewChannel {
         self.settings.get(key).is_some_and(|value| !value.trim().is_empty())
     }
 
-    fn warnings(&self) -> Vec<String> {
-        let is_public = self.kind == "rocketchat" && !self.has("api_url");
-        let warning =
-            "without api_url, the token and all messages go to the public server open.rocket.chat";
-        Vec::from_iter(is_public.then(|| warning.to_owned()))
-    }
-
     fn route(&self) -> Result<Value, ServiceError> {
         if self.filter.iter().map(String::len).sum::<usize>() > VALUE_BYTES_MAX {
             return Err(ServiceError::invalid(format!(
@@ -393,6 +381,13 @@ impl NewChannel {
         if let Some([_, key]) = RECIPIENT_KEYS.iter().find(|[of, key]| of == kind && !self.has(key))
         {
             return Err(ServiceError::invalid(format!("{kind} needs a recipient: set `{key}`")));
+        }
+
+        // Alertmanager's default is a public server, which would get the token and all messages.
+        if kind == "rocketchat" && !self.has("api_url") {
+            return Err(ServiceError::invalid(
+                "rocketchat needs the address of your server: set `api_url`",
+            ));
         }
 
         let mut receiver = json!({ "name": name });

@@ -10,13 +10,14 @@ use crate::BrokerError;
 use crate::logs::fleet_version::{FleetVersion, FleetVersionSource};
 use crate::parts::BrokerParts;
 use crate::peers::stand_ins::LocalRequest;
-use crate::settings::durability::WAL_PEER;
+use crate::settings::durability::{AUTO, WAL_PEER};
 use crate::system::clock::{elapsed_ms, monotonic};
 use crate::system::threads::lock;
 use std::sync::mpsc::{Receiver, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::thread::{Builder, Scope, Thread, park_timeout};
 use std::time::Duration;
+use strobe_cluster::kinds::copies::CopyStage;
 use strobe_copies::{RunHistory, StartReport, StoreKind};
 use strobe_promql::CallerHandle;
 use strobe_wire::fleet_config::DURABILITY;
@@ -26,7 +27,8 @@ struct StateFollower {
     service: Arc<CopyService>,
     versions: FleetVersionSource,
     version: Option<FleetVersion>,
-    is_required: bool,
+    /// The value of `broker.durability`.
+    durability: String,
 }
 
 /// Records where the last run ended. Call it before any thread writes to the stores.
@@ -55,7 +57,7 @@ pub(crate) fn start(
         service: Arc::clone(&service),
         versions: FleetVersionSource::new(parts),
         version: None,
-        is_required: parts.config.settings.text(DURABILITY) == WAL_PEER,
+        durability: parts.config.settings.text(DURABILITY).to_owned(),
     };
     follower.turn();
 
@@ -107,25 +109,32 @@ impl StateFollower {
                 &Vec::from_iter(values),
                 &config.locked,
             );
-            self.is_required = overlay.settings.text(DURABILITY) == WAL_PEER;
+            overlay.settings.text(DURABILITY).clone_into(&mut self.durability);
             self.version = Some(version);
         }
 
         let off = service.why_off();
+        let view = service.view();
+        let mut copies = view.own().into_iter().flat_map(|own| &own.copies);
+        let has_full_copy =
+            off.is_none() && copies.any(|copy| copy.stage() >= CopyStage::Following);
+
         let mut progress = lock(&service.progress);
-        progress.is_peer_wanted = self.is_required;
+        progress.is_peer_wanted = self.durability == WAL_PEER;
         if off.is_some() {
             progress.wanted_at = monotonic();
         }
         let trouble = off.map(str::to_owned).or_else(|| {
             progress.link_problem.clone().filter(|_| progress.wal_lag_s() >= LAG_S_MAX)
         });
+        // This needs no quorum, so the table never calls such a copy synchronous.
+        let has_partner = has_full_copy && progress.wal_lag_s() < PARTNERLESS_S_MAX;
+        let is_wanted = progress.is_peer_wanted || self.durability == AUTO && has_partner;
         drop(progress);
 
         // After a change to `wal`, the table has to say so before anything is acknowledged without a copy.
         let gate = &service.parts.copy_gate;
-        let is_required =
-            self.is_required || gate.is_required() && service.view().has_synchronous_copy();
+        let is_required = is_wanted || gate.is_required() && view.has_synchronous_copy();
         gate.set_required(is_required, trouble.clone());
         match trouble {
             _ if !is_required => service.log_replies.release(service.log_replies.ticket()),
@@ -213,6 +222,8 @@ fn repeat(service: &CopyService, mut turn: impl FnMut()) {
     }
 }
 
+/// With `auto`, a broker acknowledges from its own disk once no partner has been current for so long.
+const PARTNERLESS_S_MAX: u64 = 60;
 const TURN: Duration = Duration::from_millis(200);
 const STANDALONE_TURN: Duration = Duration::from_millis(500);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(120);

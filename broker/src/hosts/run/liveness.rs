@@ -6,7 +6,7 @@
 use crate::cluster::run::PlaneHandle;
 use crate::cluster::{ClusterReport, host_record};
 use crate::hosts::HostServices;
-use crate::hosts::ephemeral;
+use crate::hosts::ephemeral::{self, NodeLookup};
 use crate::hosts::host_service::HostService;
 use crate::hosts::liveness::{HostAccount, LivenessTick, LivenessTracker};
 use crate::hosts::session_counts::SessionCounts;
@@ -38,6 +38,7 @@ struct LivenessLoop {
     started_at: Instant,
     shards: OwnShards,
     retired: RetiredHosts,
+    nodes: NodeLookup,
     /// Hosts that other brokers have listed. Some may become this broker's one day, and never connect.
     hosts_at_peers: HashMap<HostId, HostInfo>,
     ask_peers_at: Instant,
@@ -74,7 +75,11 @@ struct PendingWrite {
 }
 
 /// Starts the thread, which ends soon after the broker begins to stop.
-pub(crate) fn start(parts: &BrokerParts, services: &HostServices) -> Result<(), BrokerError> {
+pub(crate) fn start(
+    parts: &BrokerParts,
+    services: &HostServices,
+    nodes: NodeLookup,
+) -> Result<(), BrokerError> {
     let now = monotonic();
     let liveness = LivenessLoop {
         registry: parts.registry.clone(),
@@ -87,6 +92,7 @@ pub(crate) fn start(parts: &BrokerParts, services: &HostServices) -> Result<(), 
         started_at: now,
         shards: OwnShards::Unknown,
         retired: RetiredHosts { targets_mark: None, since_ms: HashMap::new(), refresh_at: now },
+        nodes,
         hosts_at_peers: HashMap::new(),
         ask_peers_at: now,
         listening_since: now,
@@ -214,6 +220,7 @@ impl LivenessLoop {
                 ephemeral::change_for(
                     it,
                     info,
+                    self.nodes.0(&info.hello.instance),
                     wall_ms(),
                     elapsed_ms(self.listening_since).cast_signed(),
                 )

@@ -9,6 +9,7 @@
 //! Values are counted for each *owner*: the limited writers who may have sent a stream. So none of them can get the labels
 //! of another team demoted.
 
+use crate::http::tenant::TENANT_LABEL;
 use crate::logs::redis::gated_writer::GatedLogWriter;
 use foldhash::fast::RandomState;
 use std::collections::{HashMap, HashSet};
@@ -112,7 +113,8 @@ impl LabelDemotion {
         // Each label is tried without those before it, since two may each be dispensable and yet not both.
         let mut demoted: Vec<LogLabel> = Vec::new();
         for label in &stream.labels {
-            let is_fixed = [SERVICE_NAME, DEMOTED_LABEL].contains(&label.name.as_str())
+            let is_fixed = [SERVICE_NAME, DEMOTED_LABEL, TENANT_LABEL]
+                .contains(&label.name.as_str())
                 || dependents.host_labels.contains(label);
             if is_fixed
                 || which == DemotedLabels::Crowded

@@ -9,6 +9,7 @@ mod client_sources;
 mod copied;
 pub(crate) mod counts;
 pub(crate) mod demotion;
+pub(crate) mod own_secrets;
 pub(crate) mod queue;
 pub(crate) mod writer;
 

@@ -57,6 +57,8 @@ pub enum LogReply {
     Stored,
     /// Some may not be. The same batch should be sent again later.
     Retry(String),
+    /// Every entry is on this broker's disk, but not yet on its partner's. The same batch should be sent again later.
+    Uncopied(String),
     /// The batch can never be stored.
     Refused(String),
 }
@@ -78,6 +80,8 @@ struct LogQueueState {
     bytes: usize,
     /// The jobs for which a route waits.
     routes: usize,
+    /// The broker is about to stop, and takes no more lines.
+    is_closing: bool,
     is_stopped: bool,
 }
 
@@ -128,6 +132,19 @@ impl LogIngest {
         keys.recv_timeout(REPLY_TIMEOUT).ok()
     }
 
+    /// Takes no more lines, and waits briefly until those that it has taken are acknowledged.
+    pub(crate) fn close(&self) {
+        lock(&self.0.state).is_closing = true;
+
+        // Replies are sent in order, so this one is the last.
+        let (sender, replies) = sync_channel(1);
+        let payload = LogPayload::Pushed { streams: Vec::new(), known_keys: None };
+        self.submit(LogJob { payload, reply: Box::new(move |reply| drop(sender.send(reply))) });
+        if replies.recv_timeout(CLOSE_TIMEOUT).is_err() {
+            log::info!("stopping before the last log lines are acknowledged");
+        }
+    }
+
     /// Ends the writer, which first finishes the jobs that it has begun.
     pub(crate) fn stop(&self) {
         let mut state = lock(&self.0.state);
@@ -174,7 +191,8 @@ impl LogIngest {
     fn submit(&self, job: LogJob) {
         let mut state = lock(&self.0.state);
         let refusal = self.0.health.refusal().filter(|_| job.payload.adds_lines());
-        if let Some(why) = state.is_stopped.then(|| STOPPING.to_owned()).or(refusal) {
+        let is_closed = state.is_stopped || state.is_closing && job.payload.adds_lines();
+        if let Some(why) = is_closed.then(|| STOPPING.to_owned()).or(refusal) {
             drop(state);
             return (job.reply)(LogReply::Retry(why));
         }
@@ -227,3 +245,4 @@ const JOB_OVERHEAD_BYTES: usize = 512;
 const REPLY_TIMEOUT: Duration = Duration::from_secs(25);
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 const STOPPING: &str = "the broker is stopping; retry later";
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);

@@ -271,7 +271,7 @@ fn a_missing_copy_counts_as_a_refusal_only_once_it_lasts() {
 
     for (second, deferred) in [(0, 0), (30, 0), (600, 0), (630, 0), (660, 1), (690, 2)] {
         let held_ns = NOW_NS + second * 1_000_000_000;
-        gate.hold(Box::new(|reply| assert!(matches!(reply, LogReply::Retry(_)))), held_ns);
+        gate.hold(Box::new(|reply| assert!(matches!(reply, LogReply::Uncopied(_)))), held_ns);
         rig.writer.on_tick(held_ns + 1_000_000_000);
         assert_eq!(gate.held_count(), 0);
         assert_eq!(rig.ingest.counts().total(LogIngestEvent::Deferred), deferred, "at {second} s");

@@ -4,6 +4,7 @@ use super::admit;
 use super::client_sources::ClientSourceQuota;
 use super::counts::LogIngestEvent;
 use super::demotion::{AccountScopes, DemotedLabels, LabelDemotion, LabelDependents};
+use super::own_secrets::mask_stream;
 use super::queue::{LogIngest, LogJob, LogPayload, LogReply};
 use crate::logs::pipelines::LogPipelines;
 use crate::logs::redis::LogRedisService;
@@ -154,7 +155,12 @@ impl LogWriteLoop {
             // A broker that joins, or changes its partner, lacks a copy for a moment. Its lines are stored all the same.
             let is_routine = overdue.is_for_peer && self.note_late_copy(now_ns) < COPY_GRACE_NS;
             for held in overdue.replies {
-                let outcome = LogReply::Retry(overdue.why.clone());
+                let why = overdue.why.clone();
+                let outcome = if overdue.is_for_peer {
+                    LogReply::Uncopied(why)
+                } else {
+                    LogReply::Retry(why)
+                };
                 if !is_routine {
                     self.report(&outcome);
                 }
@@ -179,6 +185,9 @@ impl LogWriteLoop {
         match payload {
             LogPayload::AgentBatch { compressed, host, labels, clock_ahead_ns } => {
                 let mut batch = self.decode(&compressed)?;
+                for run in &mut batch.runs {
+                    mask_stream(&mut run.labels, &mut run.entries);
+                }
                 if let Some(pipelines) = &self.pipelines
                     && !compressed.starts_with(&PROCESSED_BATCH_MARK)
                 {
@@ -341,6 +350,7 @@ impl LogWriteLoop {
     /// The run keeps its positions like an agent's, and its labels are limited like those of a push.
     fn append_from_client(&mut self, mut run: LogRun, now_ns: i64) -> Result<(), LogReply> {
         self.client_sources.admit(run.source, now_ns)?;
+        mask_stream(&mut run.labels, &mut run.entries);
 
         let restamped =
             admit::restamp(&mut run.entries, &self.accepted_ns(&run.labels, now_ns), now_ns);
@@ -393,7 +403,7 @@ impl LogWriteLoop {
     fn report(&mut self, outcome: &LogReply) {
         let (event, why) = match outcome {
             LogReply::Stored => return,
-            LogReply::Retry(why) => (LogIngestEvent::Deferred, why),
+            LogReply::Retry(why) | LogReply::Uncopied(why) => (LogIngestEvent::Deferred, why),
             LogReply::Refused(why) => (LogIngestEvent::Malformed, why),
         };
         self.ingest.counts().add(event, 1);

@@ -3,6 +3,7 @@
 use super::pushed;
 use crate::logs::fleet_version::{FleetVersion, FleetVersionSource};
 use crate::logs::ingest::admit::{attribute_to_host, toggle_host_source};
+use crate::logs::ingest::own_secrets::mask_stream;
 use crate::logs::ingest::queue::LogReply;
 use crate::logs::series::batch::LogSeriesBatch;
 use crate::parts::BrokerParts;
@@ -66,7 +67,9 @@ impl LogPipelines {
     ) -> Result<Vec<PushedStream>, LogReply> {
         let mut processed = Vec::with_capacity(streams.len());
         let mut bytes = 0;
-        for stream in streams {
+        for mut stream in streams {
+            // This comes first, since a step may copy text into the labels of a series.
+            mask_stream(&mut stream.labels, &mut stream.entries);
             if !self.ready()?.chain.matches(&stream.labels) {
                 processed.push(stream);
                 continue;

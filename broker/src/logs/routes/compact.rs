@@ -32,7 +32,9 @@ pub(super) fn start(
         LogReply::Stored => {
             Ok(Json(CompactionTicket { ticket: call.services.compactions.request() }))
         }
-        LogReply::Retry(why) | LogReply::Refused(why) => Err(ServiceError::unavailable(why)),
+        LogReply::Retry(why) | LogReply::Uncopied(why) | LogReply::Refused(why) => {
+            Err(ServiceError::unavailable(why))
+        }
     }
 }
 

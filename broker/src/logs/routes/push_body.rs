@@ -6,16 +6,18 @@ use super::push_rights::{stream_violation, violation};
 use crate::http::call::ServiceCall;
 use crate::http::pushed_body::{decompress, expand_within, refusal};
 use crate::http::response::text_with_status;
+use crate::http::tenant::{self, TENANT_LABEL};
 use crate::logs::ingest::admit::accepted_ns;
 use crate::logs::ingest::admit::fill_levels;
 use crate::logs::ingest::counts::LogIngestEvent;
 use crate::logs::{LogReply, LogServices};
 use crate::system::clock::wall_ns;
 use crate::system::request_memory::REQUEST_MEMORY;
+use std::hash::BuildHasher;
 use std::sync::mpsc::SyncSender;
 use strobe_formats::log_push::{PUSH_BYTES_MAX, PushCollector, PushError, PushPolicy, PushedLogs};
 use strobe_wire::logs::LogLabel;
-use strobe_wire::message::ApiResponse;
+use strobe_wire::message::{ApiRequest, ApiResponse};
 
 /// A request whose acceptable entries are on disk.
 pub(super) struct StoredPush<T> {
@@ -38,14 +40,18 @@ pub(super) fn store<T>(
     // The store may not have heard of a retention that was just raised.
     live_settings.refresh();
 
+    let tenant = tenant::of_write(call.requester)
+        .map_err(|why| text_with_status(why.status, &why.message))?;
+    let tenant_label = tenant.map(|tenant| LogLabel::new(TENANT_LABEL, tenant));
     let forbid = |labels: &[LogLabel]| stream_violation(call.scope(), labels);
     let now_ns = wall_ns();
     let accepted_ns = &|labels: &[LogLabel]| {
         accepted_ns(now_ns, store.retention_ns(labels), store.expiry_limit())
     };
     let collect = |body: &[u8], room: usize| {
-        let mut collector =
-            PushCollector::new(PushPolicy { now_ns, accepted_ns, forbid: &forbid }).with_room(room);
+        let mut collector = PushCollector::new(PushPolicy { now_ns, accepted_ns, forbid: &forbid })
+            .with_room(room)
+            .with_label(tenant_label.clone());
         let decoded = decode(body, &mut collector);
         (!collector.is_over_room()).then(|| decoded.map(|decoded| (decoded, collector.finish())))
     };
@@ -67,6 +73,15 @@ pub(super) fn store<T>(
         Err(reply) => return Err(failure_response(reply).expect("an error is never `Stored`")),
     };
 
+    // Without its label, which a pipeline may have dropped, every tenant would see a stream.
+    if let Some(tenant_label) = &tenant_label {
+        for stream in streams.iter_mut().filter(|stream| !stream.labels.contains(tenant_label)) {
+            stream.labels.retain(|label| label.name != TENANT_LABEL);
+            stream.labels.push(tenant_label.clone());
+            stream.labels.sort();
+        }
+    }
+
     // A pipeline may have changed the labels that the sender's rights were checked against.
     streams.retain(|stream| {
         if stream.entries.is_empty() {
@@ -86,7 +101,8 @@ pub(super) fn store<T>(
 
     // A sender does not repeat a request after a 400, so a failure of the store must win over rejections.
     if streams.iter().any(|stream| !stream.entries.is_empty()) {
-        failure_response(stream_owners.store(streams, known_keys)).map_or(Ok(()), Err)?;
+        failure_response(stream_owners.store(streams, known_keys, &|| request_hash(call)))
+            .map_or(Ok(()), Err)?;
     }
 
     ingest.counts().add(LogIngestEvent::Rejected, rejected);
@@ -96,10 +112,17 @@ pub(super) fn store<T>(
     Ok(StoredPush { decoded, rejected, rejection })
 }
 
+/// Returns what is the same when a sender repeats a request.
+fn request_hash(call: &ServiceCall<'_, LogServices>) -> u64 {
+    let ApiRequest { path, query, body, .. } = call.request;
+    let sender = (call.requester.name(), &call.requester.origin().details.tenant);
+    foldhash::quality::FixedState::default().hash_one((sender, path, query, body))
+}
+
 pub(super) fn failure_response(reply: LogReply) -> Option<ApiResponse> {
     match reply {
         LogReply::Stored => None,
-        LogReply::Retry(why) => Some(text_with_status(503, &why)),
+        LogReply::Retry(why) | LogReply::Uncopied(why) => Some(text_with_status(503, &why)),
         LogReply::Refused(why) => Some(text_with_status(400, &why)),
     }
 }

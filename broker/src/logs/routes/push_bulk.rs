@@ -6,6 +6,7 @@ use crate::http::error::ServiceError;
 use crate::http::form::percent_decode;
 use crate::http::param::RouteParam;
 use crate::http::response;
+use crate::http::tenant;
 use crate::logs::LogServices;
 use crate::settings::config::split_list;
 use serde::Serialize;
@@ -113,11 +114,20 @@ pub(super) fn health(_: &ServiceCall<'_, LogServices>) -> Result<ApiResponse, Se
     Ok(response::json(&json!({"cluster_name": "strobe", "status": "green"})))
 }
 
+/// Senders with other label rights, or of another tenant, may use the same `_id` for another document.
+fn id_space(call: &ServiceCall<'_, LogServices>) -> String {
+    match tenant::of_write(call.requester) {
+        Ok(Some(tenant)) => format!("{}\n{tenant}", call.scope()),
+        // A push with an invalid tenant is refused.
+        Ok(None) | Err(_) => call.scope().to_string(),
+    }
+}
+
 fn options(call: &ServiceCall<'_, LogServices>, index: &str) -> Result<BulkOptions, ServiceError> {
     let param = |name| call.form.optional(name).map(str::to_owned);
     Ok(BulkOptions {
         index: path_text(index)?,
-        scope: call.scope().to_string(),
+        scope: id_space(call),
         message_field: param("message_field"),
         time_field: param("time_field"),
         label_fields: split_list(call.form.optional("label_fields").unwrap_or_default()),
@@ -146,7 +156,7 @@ fn store_items(
     }
 
     let mut known: HashSet<u64> = known_keys.try_iter().flatten().collect();
-    let scope = call.scope().to_string();
+    let scope = id_space(call);
     respond(items.iter().map(|item| item_result(item, &scope, &mut known)).collect())
 }
 

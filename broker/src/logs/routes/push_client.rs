@@ -47,7 +47,7 @@ fn first_violation(scope: &LabelScope, runs: &[LogRun]) -> Option<String> {
 fn respond(reply: LogReply) -> ApiResponse {
     match reply {
         LogReply::Stored => no_content(),
-        LogReply::Retry(why) => text_with_status(503, &why),
+        LogReply::Retry(why) | LogReply::Uncopied(why) => text_with_status(503, &why),
         LogReply::Refused(why) => text_with_status(422, &why),
     }
 }

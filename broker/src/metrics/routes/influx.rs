@@ -89,7 +89,7 @@ fn store(call: &ServiceCall<'_, MetricServices>) -> Result<WriteOutcome, ApiResp
         |expanded_bytes_max| decode(&body, InfluxPolicy { expanded_bytes_max, ..policy }).ok();
     let lines = expand_within(&mut memory, &body, policy.expanded_bytes_max, decode)?;
     let lines = lines.ok_or_else(|| text_with_status(413, &ExpansionError.to_string()))?;
-    Ok(writes.route_lines(lines, &origin_of(call.requester)))
+    Ok(writes.route_lines(lines, &origin_of(call.requester)?))
 }
 
 fn failure(status: u16, why: &str) -> ApiResponse {

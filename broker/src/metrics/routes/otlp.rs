@@ -6,6 +6,7 @@ use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
 use crate::http::pushed_body::{decompress, expand_within, is_json, refusal};
 use crate::http::response::{self, JSON, text_with_status};
+use crate::http::tenant::TENANT_LABEL;
 use crate::metrics::MetricServices;
 use crate::metrics::otlp_senders::NO_GRPC;
 use crate::metrics::remote_write::{EXPANDED_BYTES_MAX, expanded_bytes_max, time_bounds};
@@ -18,6 +19,7 @@ use crate::system::request_memory::REQUEST_MEMORY;
 use crate::system::threads::lock;
 use serde_json::json;
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use strobe_formats::log_push::PushError;
@@ -66,6 +68,15 @@ pub(super) fn receive(call: &ServiceCall<'_, MetricServices>) -> Result<ApiRespo
     })
 }
 
+/// The tenant's label is added later, but the scope may ask for it.
+fn may_write(origin: &WriteOrigin, metric: &str, labels: &BTreeMap<String, String>) -> bool {
+    origin.scope.allows(|name| match name {
+        NAME => Some(metric),
+        TENANT_LABEL if origin.tenant.is_some() => origin.tenant.as_deref(),
+        _ => labels.get(name).map(String::as_str),
+    })
+}
+
 fn store(call: &ServiceCall<'_, MetricServices>) -> Result<Option<RejectedPoints>, ApiResponse> {
     let MetricServices { writes, queries, promoted_attributes, .. } = call.services;
     check_content_type(call.request)?;
@@ -73,7 +84,7 @@ fn store(call: &ServiceCall<'_, MetricServices>) -> Result<Option<RejectedPoints
     let mut memory = REQUEST_MEMORY.lease();
     let body = decompress(call.request, &mut memory)?;
     let request = OtlpRequest { body: &body, is_json: is_json(call.request) };
-    let origin = origin_of(call.requester);
+    let origin = origin_of(call.requester)?;
     let translation = Arc::clone(&lock(&writes.otlp_translation));
     let query = |text: &str, at_ms| {
         queries
@@ -84,12 +95,10 @@ fn store(call: &ServiceCall<'_, MetricServices>) -> Result<Option<RejectedPoints
         promoted: promoted_attributes,
         translation: &translation,
         find_collision: &|process| processes.find_collision(process),
-        may_write: &|metric, labels| {
-            origin.scope.allows(|name| {
-                if name == NAME { Some(metric) } else { labels.get(name).map(String::as_str) }
-            })
+        may_write: &|metric, labels| may_write(&origin, metric, labels),
+        describe: &|description| {
+            writes.otlp_senders.describe(description, origin.tenant.as_deref(), wall_ms());
         },
-        describe: &|description| writes.otlp_senders.describe(description, wall_ms()),
         ..OtlpPolicy::new(time_bounds(&writes.intake.store, wall_ms()), expanded_bytes_max())
     };
     let whole = expand_within(&mut memory, &body, expanded_bytes_max(), |expanded_bytes_max| {

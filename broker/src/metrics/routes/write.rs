@@ -5,6 +5,7 @@ use crate::http::error::ServiceError;
 use crate::http::pushed_body;
 use crate::http::requester::Requester;
 use crate::http::response::{self, text_with_status};
+use crate::http::tenant;
 use crate::metrics::MetricServices;
 use crate::metrics::remote_write::{BODY_BYTES_MAX, expanded_bytes_max, time_bounds};
 use crate::metrics::series_intake::WriteOrigin;
@@ -36,7 +37,10 @@ pub(crate) fn remote_write(
             outcome.response()
         }
     };
-    let mut origin = origin_of(requester);
+    let mut origin = match origin_of(requester) {
+        Ok(origin) => origin,
+        Err(refusal) => return refusal,
+    };
     let mut store = |message| {
         let filtered = match &writes.pairs {
             Some(pairs) => {
@@ -126,13 +130,20 @@ pub(super) fn check_loop(writes: &WriteService, requester: &Requester) -> Result
     Ok(())
 }
 
-pub(super) fn origin_of(requester: &Requester) -> WriteOrigin {
+pub(super) fn origin_of(requester: &Requester) -> Result<WriteOrigin, ApiResponse> {
+    let tenant =
+        tenant::of_write(requester).map_err(|why| text_with_status(why.status, &why.message))?;
     let sender = match requester.account() {
         Some(_) => SeriesSender::Account(requester.name().to_owned()),
         None => SeriesSender::Anonymous,
     };
     let address = requester.address().map(|address| address.ip());
-    WriteOrigin { sender, scope: requester.scope().clone(), address }
+    Ok(WriteOrigin {
+        sender,
+        scope: requester.scope().clone(),
+        address,
+        tenant: tenant.map(str::to_owned),
+    })
 }
 
 /// A histogram over a series limit or outside the sender's rights counts once for each of its series.

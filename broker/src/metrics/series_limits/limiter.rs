@@ -268,6 +268,15 @@ impl SeriesLimiter {
         Some(handle)
     }
 
+    pub(crate) fn is_active(&self, labels: &Labels) -> bool {
+        self.active.contains_key(&SeriesHash::of(labels))
+    }
+
+    /// Returns whether a series was active before the start, and has had no sample since.
+    pub(crate) fn is_only_inherited(&self, labels: &Labels) -> bool {
+        self.active.get(&SeriesHash::of(labels)).is_some_and(|entry| entry.handle.is_none())
+    }
+
     /// Returns the handle of a series that [`Self::admit`] has just kept.
     pub(crate) fn handle(&mut self, store: &Store, labels: &Labels) -> SeriesHandle {
         let entry = self

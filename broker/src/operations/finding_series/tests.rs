@@ -74,6 +74,7 @@ fn every_finding_that_a_default_rule_reads_is_raised_by_its_cause() {
         has_lost_frames: true,
         has_found_damage: true,
         has_refused_series: true,
+        refused_senders: vec!["alloy".to_owned()],
         has_deferred_logs: true,
         has_unarchived_logs: true,
         maintenance_failure: Some("full".to_owned()),
@@ -103,7 +104,7 @@ fn every_finding_that_a_default_rule_reads_is_raised_by_its_cause() {
     let file = default_rule_file(&[]);
     let expressions = file.lines().filter_map(|line| line.trim().strip_prefix("expr: "));
     let expressions: Vec<&str> = expressions.filter(|it| it.starts_with(METRIC)).collect();
-    assert_eq!(expressions.len(), 19);
+    assert_eq!(expressions.len(), 20);
     for expression in expressions {
         assert!(values(&series, expression, 1_000).is_empty(), "{expression}");
         assert_eq!(values(&series, expression, 2_000), [1.0], "{expression}");

@@ -9,6 +9,7 @@ use crate::operations::OperationServices;
 use crate::operations::deletion_service::DeletionProgress;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use strobe_promql::LabelScope;
 use strobe_store::TimeRange;
 use strobe_wire::message::ApiResponse;
 
@@ -48,8 +49,28 @@ pub(super) fn delete(
     };
     let start_ms = time("start", form.start.as_deref(), -FAR_MS)?;
     let end_ms = time("end", form.end.as_deref(), FAR_MS)?;
-    call.services.deletions.delete(form.selectors, TimeRange { start_ms, end_ms })?;
+    let selectors = form.selectors.into_iter().map(|selector| within(call.scope(), selector));
+    call.services
+        .deletions
+        .delete(selectors.collect::<Result<_, _>>()?, TimeRange { start_ms, end_ms })?;
     Ok(response::bytes(204, []))
+}
+
+/// Adds the matchers of a scope to a selector, which is replicated as text.
+fn within(scope: &LabelScope, selector: String) -> Result<String, ServiceError> {
+    if !scope.is_limited() {
+        return Ok(selector);
+    }
+    let narrowed = match selector.split_once('{') {
+        Some((metric, matchers)) => format!("{metric}{{{scope}, {matchers}"),
+        None => format!("{selector}{{{scope}}}"),
+    };
+
+    // They may have landed in a comment.
+    match scope.covers(&strobe_promql::selector(&narrowed).map_err(ServiceError::invalid)?) {
+        true => Ok(narrowed),
+        false => Err(ServiceError::invalid("with X-Scope-OrgID, a selector must have no comment")),
+    }
 }
 
 pub(super) fn clean(

@@ -31,3 +31,26 @@ pub(crate) fn ready(
         false => response::text("Strobe is ready."),
     })
 }
+
+pub(crate) fn writable(
+    call: &ServiceCall<'_, OperationServices>,
+) -> Result<ApiResponse, ServiceError> {
+    let readiness = ready(call)?;
+    if readiness.status != 200 {
+        return Ok(readiness);
+    }
+
+    let health = &call.services.health;
+    let obstacle = health
+        .peers
+        .health
+        .check_writable()
+        .err()
+        .or_else(|| health.copies.acknowledgement_obstacle());
+    Ok(match obstacle {
+        Some(why) => {
+            response::text_with_status(503, &format!("Strobe acknowledges no writes: {why}."))
+        }
+        None => response::text("Strobe acknowledges writes."),
+    })
+}

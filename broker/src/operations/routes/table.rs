@@ -32,6 +32,10 @@ fn broker_routes() -> Vec<RouteEntry<ServiceHandler<OperationServices>>> {
             .summary("Answers 200 while requests are served, and 503 otherwise.")
             .without_rate_limit()
             .returns("text/plain"),
+        route(LaxGet, "/-/writable", Anybody, Unaffected, health::writable)
+            .summary("Answers 200 while writes are acknowledged, and 503 otherwise.")
+            .without_rate_limit()
+            .returns("text/plain"),
         route(LaxGet, "/metrics", Read, Refused, metrics::expose)
             .summary("Returns Strobe's own metrics, in Prometheus's text format.")
             .returns("text/plain"),

@@ -210,9 +210,7 @@ impl ArchiveLoop {
             || "has no snapshot of this broker".to_owned(),
             |made_ms| format!("lacks this broker's last {} s", (wall_ms() - made_ms).max(0) / 1000),
         );
-        log::info!(
-            "the archive {left}; run `strobe archive sync` before a stop if the disk is to be discarded"
-        );
+        log::info!("the archive {left}");
     }
 
     fn publish(&self) {

@@ -4,6 +4,7 @@
 mod client;
 mod kubeconfig;
 pub(super) mod monitors;
+pub(crate) mod nodes;
 pub(crate) mod pod_labels;
 pub(super) mod pod_states;
 pub(crate) mod rule_objects;

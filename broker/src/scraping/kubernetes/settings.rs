@@ -11,6 +11,7 @@ use strobe_wire::settings::{Settings, SettingsError, boolean};
 pub(crate) struct KubeSettings {
     pub(super) kubeconfig: Option<PathBuf>,
     pub(super) has_pod_states: bool,
+    pub(super) has_nodes: bool,
     /// Those in which the operator's objects are read.
     pub(super) namespaces: BTreeMap<String, NamespaceTrust>,
 }
@@ -35,6 +36,7 @@ impl KubeSettings {
         Ok(Self {
             kubeconfig: std::path::absolute(settings.text("broker.kubernetes.kubeconfig")).ok(),
             has_pod_states: settings.parse("broker.kubernetes.pod_states", boolean)?,
+            has_nodes: settings.parse("broker.kubernetes.nodes", boolean)?,
             namespaces,
         })
     }

@@ -244,7 +244,7 @@ impl SessionServer {
     fn on_map(&mut self, map: Arc<ShardMap>, now: Instant, now_ms: i64) {
         let Some(cluster) = &mut self.cluster else { return };
         cluster.set_members(&map, now);
-        let brokers_changed = self.router.set_map(map, &self.agents, &mut self.connections);
+        let brokers_changed = self.router.set_map(map, &self.agents, &mut self.connections, now);
         self.dismiss_log_streams(now);
 
         for (address, waiting) in self.router.take_waiting() {

@@ -213,7 +213,7 @@ impl SessionServer {
 
             // A client whose certificate has expired may wait to be asked to renew it, and nothing else.
             _ if is_expired && is_long_lived => Ok(()),
-            (Alpn::Viz, ControlMessage::Origin(_))
+            (Alpn::Viz, ControlMessage::Origin(_) | ControlMessage::OriginDetails(_))
             | (
                 Alpn::Agent,
                 ControlMessage::Resume { .. }
@@ -343,6 +343,9 @@ impl SessionServer {
 
         match message {
             ControlMessage::Origin(origin) => stream.origin = Some(origin),
+            ControlMessage::OriginDetails(details) => {
+                stream.origin.as_mut().ok_or(SessionError::Protocol(MISPLACED))?.details = *details;
+            }
             ControlMessage::ApiRequest(request) => {
                 on_request(IncomingRequest::Api(address, request, stream.begin_request()?));
             }

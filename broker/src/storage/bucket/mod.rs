@@ -5,12 +5,14 @@ pub(crate) mod keys;
 use crate::http::error::ServiceError;
 use crate::settings::config::BrokerConfig;
 use crate::system::clock::wall_ms;
+use crate::system::clock::{monotonic, sleep_until};
 use crate::system::threads::{StopFlag, WakeSignal, lock};
 use keys::BucketSettings;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 use std::{fs, io};
 use strobe_bucket::{ArchiveTarget, PageReader};
 use strobe_journal::cold::{self, ColdSource};
@@ -136,6 +138,16 @@ impl BucketService {
         Ok(status)
     }
 
+    /// Uploads what the archive lacks, for a broker that stops. Its disk may be about to be discarded.
+    pub(crate) fn finish_uploads(&self) {
+        // An archive that is paused or failing would only delay the stop.
+        let Ok(before @ BucketStatus { problem: None, .. }) = self.request_round() else { return };
+        let deadline = monotonic() + LAST_ROUND_MAX;
+        while self.status().rounds_ended <= before.rounds_begun && monotonic() < deadline {
+            sleep_until(monotonic() + LAST_ROUND_POLL);
+        }
+    }
+
     /// Lets the next start notice if the whole log store is gone.
     pub(crate) fn note_logs(&self) -> io::Result<()> {
         if self.dir.join(LOGS_VERSION).exists() {
@@ -185,3 +197,6 @@ const PAUSED: &str =
 const LAG_MS_MAX: u64 = 15 * 60_000;
 const HAS_LOGS_FILE: &str = "store/archive-has-logs";
 const LOGS_VERSION: &str = "logs/version";
+/// Half of the time after which the packaged units and the chart kill a broker that stops.
+const LAST_ROUND_MAX: Duration = Duration::from_secs(30);
+const LAST_ROUND_POLL: Duration = Duration::from_millis(20);

@@ -34,6 +34,8 @@ pub struct PushCollector<'a> {
     bytes: usize,
     bytes_max: usize,
     cuts_metadata: bool,
+    /// Every stream gets it.
+    added_label: Option<LogLabel>,
 }
 
 /// The content of a request.
@@ -94,6 +96,7 @@ impl<'a> PushCollector<'a> {
             bytes: 0,
             bytes_max: PUSH_BYTES_MAX,
             cuts_metadata: false,
+            added_label: None,
         }
     }
 
@@ -101,6 +104,12 @@ impl<'a> PushCollector<'a> {
     #[must_use]
     pub fn with_room(self, bytes_max: usize) -> Self {
         Self { bytes_max: bytes_max.min(PUSH_BYTES_MAX), ..self }
+    }
+
+    /// Gives every stream this label, in place of any of the same name.
+    #[must_use]
+    pub fn with_label(self, added_label: Option<LogLabel>) -> Self {
+        Self { added_label, ..self }
     }
 
     /// Returns whether entries or streams were left out for want of room.
@@ -124,7 +133,12 @@ impl<'a> PushCollector<'a> {
         self.policy.now_ns
     }
 
-    pub(super) fn stream(&mut self, labels: Vec<LogLabel>) -> StreamHandle {
+    pub(super) fn stream(&mut self, mut labels: Vec<LogLabel>) -> StreamHandle {
+        if let Some(added) = self.added_label.as_ref().filter(|_| !labels.is_empty()) {
+            labels.retain(|label| label.name != added.name);
+            labels.push(added.clone());
+        }
+
         StreamHandle(normalize(labels).and_then(|labels| {
             if let Some(known) = self.streams.get(&labels) {
                 return Ok(known.clone());

@@ -149,6 +149,24 @@ impl<'m> RawSeries<'m> {
     }
 }
 
+/// Returns a message in which every series has this label, in place of any of the same name.
+///
+/// # Errors
+/// The message is malformed.
+pub fn with_label(message: &[u8], name: &str, value: &str) -> Result<Vec<u8>, WriteBodyError> {
+    let mut labelled = Vec::with_capacity(message.len());
+    let mut others = Vec::new();
+    let mut series_bytes = Vec::new();
+    visit_raw_series(message, |series| {
+        series_bytes.clear();
+        put_labels(&mut series_bytes, std::iter::once((name, value)));
+        series_bytes.extend(series.without(name, |_| true, &mut others)?.0);
+        RawSeries(&series_bytes).put(&mut labelled);
+        Ok(())
+    })?;
+    Ok(labelled)
+}
+
 fn histogram_time_ms(message: &[u8]) -> Result<i64, MalformedProtobuf> {
     MessageFields::new(message)
         .flatten()

@@ -1297,6 +1297,14 @@ groups:
           description: 'Its log names the sender, the metric and the label. Drop that label, or raise the limit.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=series-refused'
 
+      - alert: SenderRefused
+        expr: strobe_finding{code="sender-refused"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} refuses data that the local user {{ $labels.user }} sends without a key'
+          description: 'Run `strobe key create NAME --role writer`, and give the key to that sender.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=sender-refused'
+
       - alert: LogsRefused
         expr: strobe_finding{code="logs-refused"} == 1
         labels: {severity: warning}

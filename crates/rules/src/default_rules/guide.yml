@@ -622,6 +622,9 @@ RowsLost:
 SeriesRefused:
   meaning: 'A broker rejects new series, because a limit is reached.'
 
+SenderRefused:
+  meaning: 'A program of another local user, or a proxy, sends data without an API key.'
+
 LogsRefused:
   meaning: 'A broker cannot store log lines, because of its disk or a limit.'
 

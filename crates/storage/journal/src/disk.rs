@@ -245,6 +245,15 @@ pub fn free_bytes(path: &Path) -> io::Result<u64> {
     Ok(stat.f_bavail.saturating_mul(stat.f_frsize))
 }
 
+/// Returns the size of the file system of `path`.
+///
+/// # Errors
+/// An I/O operation failed.
+pub fn total_bytes(path: &Path) -> io::Result<u64> {
+    let stat = rustix::fs::statvfs(path)?;
+    Ok(stat.f_blocks.saturating_mul(stat.f_frsize))
+}
+
 /// Returns how many more bytes would have to be free for a quarter of the file system of `path` to be.
 ///
 /// # Errors

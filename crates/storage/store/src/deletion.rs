@@ -6,6 +6,9 @@
 //!
 //! A deletion holds until it is taken off the list, also for samples that arrive later. The list is saved in
 //! `segments/deletions`, so it holds from the first query after a start.
+//!
+//! The names of deleted series stay in the files. So an ended deletion is kept with an empty range: the lists of series
+//! and labels have what it selects only if that has samples.
 
 use crate::compact::level::step_end;
 use crate::directory::SEGMENTS_DIR;
@@ -51,6 +54,8 @@ pub(crate) struct DeletionList {
     /// Rises with each change of the requests.
     pub(crate) revision: u64,
     entries: Vec<DeletionEntry>,
+    /// The newest [`ENDED_MAX`] that were taken off the list.
+    ended: Vec<DeletionEntry>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -83,8 +88,16 @@ impl Store {
                     None => DeletionEntry::new(request.clone(), None),
                 }
             });
+
+            let mut ended = old.ended.clone();
+            for entry in old.entries.iter().filter(|entry| !requests.contains(&entry.request)) {
+                let request = SeriesDeletion { range: TimeRange::EMPTY, ..entry.request.clone() };
+                ended.push(DeletionEntry { request, ..entry.clone() });
+            }
+            ended.drain(..ended.len().saturating_sub(ENDED_MAX));
             Ok(Some(DeletionList {
                 revision: old.revision + 1,
+                ended,
                 entries: entries.collect::<Result<_, _>>()?,
             }))
         });
@@ -128,7 +141,9 @@ impl Deletions {
             read => read.and_then(|bytes| decode(&bytes)).map_err(io_error("read", &path))?,
         };
         let entries = saved.into_iter().map(|it| DeletionEntry::new(it.request, it.purged_through));
-        let list = DeletionList { revision: 1, entries: entries.collect::<Result<_, _>>()? };
+        let all = entries.collect::<Result<Vec<_>, _>>()?;
+        let (ended, entries) = all.into_iter().partition(|entry| entry.request.range.is_empty());
+        let list = DeletionList { revision: 1, entries, ended };
         *self.list.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(list);
         Ok(())
     }
@@ -164,7 +179,11 @@ impl Deletions {
             }
             let entries =
                 old.entries.iter().map(|it| DeletionEntry { purged_through, ..it.clone() });
-            Ok(Some(DeletionList { revision: old.revision, entries: entries.collect() }))
+            Ok(Some(DeletionList {
+                revision: old.revision,
+                entries: entries.collect(),
+                ended: old.ended.clone(),
+            }))
         })
     }
 
@@ -174,7 +193,8 @@ impl Deletions {
     ) -> Result<(), StoreError> {
         let path = self.path.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(list) = make(&self.list())? else { return Ok(()) };
-        let mut bytes = serde_json::to_vec(&list.entries).expect("plain data is serializable");
+        let all = Vec::from_iter(list.entries.iter().chain(&list.ended));
+        let mut bytes = serde_json::to_vec(&all).expect("plain data is serializable");
         bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
         *self.list.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(list);
 
@@ -188,6 +208,41 @@ impl Deletions {
 impl DeletionList {
     pub(crate) fn overlaps(&self, range: TimeRange) -> bool {
         self.entries.iter().any(|it| it.request.range.overlaps(range.start_ms, range.end_ms))
+    }
+
+    /// Returns whether any series may have a name and no samples.
+    pub(crate) fn has_left_names(&self) -> bool {
+        !self.entries.is_empty() || !self.ended.is_empty()
+    }
+
+    /// Returns the parts of `range` in which a series is not deleted, or `None` if no deletion has ever selected it.
+    pub(crate) fn ranges_left(
+        &self,
+        name: NameRef<'_>,
+        source: &Labels,
+        range: TimeRange,
+    ) -> Option<Vec<TimeRange>> {
+        let mut selecting = self
+            .entries
+            .iter()
+            .chain(&self.ended)
+            .filter(|entry| entry.selects(name, source))
+            .peekable();
+        selecting.peek()?;
+
+        let mut left = vec![range];
+        for deleted in
+            selecting.map(|entry| entry.request.range).filter(|deleted| !deleted.is_empty())
+        {
+            let before = TimeRange::new(i64::MIN, deleted.start_ms.saturating_sub(1));
+            let after = TimeRange::new(deleted.end_ms.saturating_add(1), i64::MAX);
+            left = left
+                .iter()
+                .flat_map(|part| [part.clipped(before), part.clipped(after)])
+                .filter(|part| !part.is_empty())
+                .collect();
+        }
+        Some(left)
     }
 
     /// Returns whether a segment has yet to be searched for deleted samples.
@@ -230,10 +285,7 @@ impl DeletionList {
     }
 
     fn of_name(&self, name: NameRef<'_>, source: &Labels) -> DeletedTimes {
-        let selects = |matchers: &Vec<CompiledMatcher>| {
-            matchers.iter().all(|it| it.matches_series(name, source))
-        };
-        let matching = self.entries.iter().filter(|entry| entry.selectors.iter().any(selects));
+        let matching = self.entries.iter().filter(|entry| entry.selects(name, source));
         DeletedTimes(matching.map(|entry| entry.request.range).collect())
     }
 }
@@ -244,6 +296,12 @@ impl DeletionEntry {
             request.selectors.iter().map(|it| it.iter().map(CompiledMatcher::new).collect());
         let selectors = Arc::new(selectors.collect::<Result<_, _>>()?);
         Ok(Self { request, purged_through, selectors })
+    }
+
+    fn selects(&self, name: NameRef<'_>, source: &Labels) -> bool {
+        self.selectors
+            .iter()
+            .any(|matchers| matchers.iter().all(|matcher| matcher.matches_series(name, source)))
     }
 
     fn concerns(&self, segment: &Segment) -> bool {
@@ -290,3 +348,4 @@ fn decode(bytes: &[u8]) -> io::Result<Vec<DeletionEntry>> {
 }
 
 const FILE_NAME: &str = "deletions";
+const ENDED_MAX: usize = 256;

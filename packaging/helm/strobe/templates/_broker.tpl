@@ -11,6 +11,9 @@ broker.name: $(POD_NAME).{{ $domain }}:7801
 broker.seeds: {{ join "," $seeds }}
 broker.cluster_secret: /etc/strobe/secret
 broker.ephemeral: {{ quote .Values.agent.retireAfter }}
+{{- if .Values.agent.enabled }}
+broker.kubernetes.nodes: true
+{{- end }}
 broker.prometheus_config: /etc/strobe/config/prometheus.yml
 {{- if and .Values.logs.enabled .Values.logs.podLabels }}
 broker.logs.pod_labels: {{ join "," .Values.logs.podLabels | quote }}

@@ -140,6 +140,9 @@ scrape_configs:
   "endpoints" (list "endpoints" "services" "pods")
   "endpointslice" (list "endpointslices" "services" "pods") }}
 {{- $resources := list }}
+{{- if .Values.agent.enabled }}
+  {{- $resources = append $resources "nodes" }}
+{{- end }}
 {{- if and .Values.logs.enabled .Values.logs.podLabels }}
   {{- $resources = append $resources "pods" }}
 {{- end }}

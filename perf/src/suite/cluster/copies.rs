@@ -43,7 +43,7 @@ pub fn measure(bench: &BenchPaths, options: &CopyOptions) -> Result<Measurement,
         Ok::<_, String>([cpu_percent, outcome.tally.ack_us.value_at_quantile(0.99) as f64 / 1000.0])
     };
     let [one_cpu, one_ms] = cost(ONE_COPY)?;
-    let [two_cpu, two_ms] = cost("--copies=2")?;
+    let [two_cpu, two_ms] = cost("--durability=wal")?;
     let [peer_cpu, peer_ms] = cost(WAL_PEER)?;
 
     let longer = CopyOptions { seconds: 2 * options.seconds, ..*options };

@@ -81,7 +81,7 @@ fn a_stream_ends_with_its_credentials() {
 fn a_separate_dashboard_has_https_and_lets_nobody_in_without_its_broker() {
     let setup = StrobeSetup { viz_args: Some(&["--https", "always"]), ..StrobeSetup::default() };
     let mut strobe = TestStrobe::start_with("apart", &setup);
-    assert!(strobe.wait_for_line("Make the first administrator: ").starts_with("https://"));
+    assert!(strobe.wait_for_line("strobe user link ").starts_with("https://"));
     check_streams(&strobe);
 
     // What the broker tells a dashboard is not for its clients, however they spell the path.

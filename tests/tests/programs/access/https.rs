@@ -74,9 +74,11 @@ fn beyond_loopback_one_flag_gives_https_sign_in_and_a_link() {
 
         // The link is used as printed, so its host name has to be served, and to be in the certificate.
         let printed = output();
-        let link =
-            printed.lines().find_map(|line| line.strip_prefix("Make the first administrator: "));
-        let (url, token) = link.unwrap().split_once("/#/setup?token=").unwrap();
+        let (_, rest) = printed.split_once("strobe user link ").unwrap();
+        let dashboard = rest.lines().next().unwrap();
+        let (_, link, _) =
+            strobe_tests::run("strobe", &["user", "link", dashboard, "--dir", &state]);
+        let (url, token) = link.trim().split_once("/#/setup?token=").unwrap();
         let form = format!("token={token}&name=first&password={}", PASSWORD.replace(' ', "+"));
         let args = ["-i", "--connect-to", &format!("::{address}"), "-d", &form];
         let answer = curl(&authority, &format!("{url}/api/strobe/v1/setup"), &args);
@@ -84,7 +86,7 @@ fn beyond_loopback_one_flag_gives_https_sign_in_and_a_link() {
         assert!(strobe.terminate());
 
         let mut strobe = start(&[]);
-        assert!(!output().contains("token=") && !output().contains("is never"), "{}", output());
+        assert!(!output().contains("user link") && !output().contains("is never"), "{}", output());
         assert!(strobe.terminate());
 
         let _strobe = start(&["--sign-in", "never", "--https", "always"]);

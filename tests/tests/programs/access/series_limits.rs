@@ -52,8 +52,7 @@ fn a_refusal_at_any_broker_of_a_cluster_raises_the_default_alert() {
         .map(|pod| Labels::of(&[("__name__", "m"), ("instance", &pod.to_string())]))
         .collect();
     let sender = third.with_key(&key);
-    let refusal =
-        repeat(|| sender.write(&pods, 1.0), |answer| answer.text.contains("for broker 3"));
+    let refusal = repeat(|| sender.write(&pods, 1.0), |answer| answer.text.contains("on broker 3"));
     assert!(refusal.text.contains("broker.key_series_max"), "{refusal:?}");
 
     let client = first.with_key(&key);

@@ -1,5 +1,6 @@
 //! Each broker's data has a copy on another. The model test has more such faults, with rollups and deletions.
 
+mod acknowledgements;
 mod health;
 pub(crate) mod site;
 

@@ -11,7 +11,7 @@ use strobe_tests::{pause, run, wait};
 /// stays in force, and no agent is without an acknowledgement for longer than its second.
 #[test]
 fn five_brokers_split_in_three_without_a_majority() {
-    let cluster = Cluster::behind_relays("split", 5);
+    let cluster = Cluster::behind_relays_with("split", 5, ONE_DISK);
     let agents = Agents::start(&cluster, 10);
     agents.wait_until_all_are_heard();
     let watch = agents.watch(Duration::from_secs(10));
@@ -39,7 +39,7 @@ fn five_brokers_split_in_three_without_a_majority() {
 /// leader to all. Agents reach everybody, and go on.
 #[test]
 fn brokers_that_are_heard_one_way_only() {
-    let cluster = Cluster::behind_relays("one-way", 3);
+    let cluster = Cluster::behind_relays_with("one-way", 3, ONE_DISK);
     let agents = Agents::start(&cluster, 6);
     agents.wait_until_all_are_heard();
     for case in ["leader to one", "one to the leader", "leader to all"] {
@@ -269,3 +269,5 @@ const GAP_MAX: Duration = Duration::from_secs(4);
 /// Where datagrams are lost, an agent may leave an owner that is well, and is sent back to it: of 2,160 rows the one
 /// that waited longest waited 4.5 s.
 const BAD_MAX: Duration = Duration::from_secs(9);
+/// By default an acknowledgement waits for a partner, which a broken link may hide.
+const ONE_DISK: &[&str] = &["--durability", "wal"];

@@ -84,17 +84,17 @@ fn a_delta_that_is_resent_after_its_owner_died_counts_once_if_its_copy_has_it() 
     assert_eq!(found.increases, [SENT; 9], "wal+peer");
 
     // By default, a copy is about a second behind.
-    let found = resend_after_a_death(DEFAULT_DURABILITY, |site| {
+    let found = resend_after_a_death(ONE_DISK, |site| {
         pause(2_000);
         site.await_copies(1, 3);
     });
-    assert_eq!(found.increases, [SENT; 9], "the default durability");
+    assert_eq!(found.increases, [SENT; 9], "wal");
 }
 
 /// Only the dead broker knows that it has added the point. Dropping it instead might lose it.
 #[test]
 fn a_resent_delta_that_is_in_no_copy_counts_twice_only_with_a_warning() {
-    for settings in [DEFAULT_DURABILITY, "copies=1"] {
+    for settings in [ONE_DISK, "copies=1"] {
         let found = resend_after_a_death(settings, |_| {});
         let allowed: &[f64] = if found.has_warned { &[SENT, SENT + 60.0] } else { &[SENT] };
         assert_eq!(found.increases.len(), 9, "{settings}");
@@ -110,7 +110,7 @@ fn a_resent_delta_that_is_in_no_copy_counts_twice_only_with_a_warning() {
 /// count as an increase.
 #[test]
 fn deltas_count_once_through_quick_restarts() {
-    for settings in [DEFAULT_DURABILITY, "copies=1"] {
+    for settings in [ONE_DISK, "copies=1"] {
         let mut site = CopySite::start("restarted-deltas", [settings; 3]);
         let mut end_ms = now_ms();
         let mut send = |address: &str, value| {
@@ -229,4 +229,4 @@ fn a_second_value_for_a_time_is_counted_and_can_be_asked_for() {
 /// What [`resend_after_a_death`] sends to each service.
 const SENT: f64 = 1_000_070.0;
 /// A new cluster also has two copies by default.
-const DEFAULT_DURABILITY: &str = "durability=wal";
+const ONE_DISK: &str = "durability=wal";

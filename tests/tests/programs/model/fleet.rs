@@ -40,7 +40,7 @@ impl Fleet {
             setup,
             folder,
             is_configured: false,
-            durability: "wal",
+            durability: DEFAULT_DURABILITY,
         };
 
         fleet.launch(0);
@@ -106,8 +106,8 @@ impl Fleet {
         self.is_configured = true;
     }
 
-    pub(crate) fn require_copies(&mut self, log_days: i64) {
-        self.durability = "wal+peer";
+    pub(crate) fn require_copies(&mut self, durability: &'static str, log_days: i64) {
+        self.durability = durability;
         self.configure(log_days);
         self.await_copies();
     }
@@ -115,8 +115,10 @@ impl Fleet {
     pub(crate) fn await_copies(&self) {
         wait("all copies are complete", || {
             let overview = self.brokers[0].request("GET", "/api/strobe/v1/cluster");
-            let is_required = |at: usize| overview["members"][at]["copy"]["is_required"] == true;
-            are_settled(&overview, self.brokers.len()) && (0..self.brokers.len()).all(is_required)
+            let state =
+                if self.durability == DEFAULT_DURABILITY { "is_awaited" } else { "is_required" };
+            let is_in_force = |at: usize| overview["members"][at]["copy"][state] == true;
+            are_settled(&overview, self.brokers.len()) && (0..self.brokers.len()).all(is_in_force)
         });
     }
 
@@ -373,3 +375,4 @@ const AGE_KEYS: &str = "
         if left >= 0 then redis.call('pexpire', key, string.format('%d', left - ARGV[1])) end
     end
     return 'aged'";
+pub(crate) const DEFAULT_DURABILITY: &str = "auto";

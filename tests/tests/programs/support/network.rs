@@ -15,8 +15,9 @@ pub(crate) enum Reach {
 
 impl Broker {
     /// Reached by a relay of its own.
-    fn behind_a_relay(name: &str, seed: u64) -> Self {
-        let mut broker = Self::start(name, "127.0.0.1:0");
+    fn behind_a_relay(name: &str, seed: u64, more: &[&str]) -> Self {
+        let mut broker =
+            Self::of(name, super::free_address(), &[&["strobe-broker"], more].concat());
         let relay = Relay::start(broker.listens(), seed);
         broker.address = relay.address().to_string();
         broker.relay = Some(relay);
@@ -31,7 +32,12 @@ impl Broker {
 impl Cluster {
     /// So many brokers, all of them voters, each behind a relay of its own.
     pub(crate) fn behind_relays(name: &str, count: usize) -> Self {
-        let start = |at| Broker::behind_a_relay(&format!("{name}-{at}"), at as u64);
+        Self::behind_relays_with(name, count, &[])
+    }
+
+    /// The same, with these arguments.
+    pub(crate) fn behind_relays_with(name: &str, count: usize, more: &[&str]) -> Self {
+        let start = |at| Broker::behind_a_relay(&format!("{name}-{at}"), at as u64, more);
         Self::made_of((1..=count).map(start).collect())
     }
 

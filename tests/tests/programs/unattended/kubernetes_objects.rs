@@ -16,6 +16,7 @@ use strobe_tests::{Folder, http_get, query, reserve_address, wait};
 struct MockCluster {
     broker: LoggedProgram,
     http: String,
+    quic: String,
     port: u16,
     state: Arc<Mutex<MockState>>,
     work: Folder,
@@ -49,14 +50,14 @@ impl MockCluster {
         fs::write(work.path().join("kubeconfig"), config.to_string()).unwrap();
         fs::create_dir(work.path().join("rules")).unwrap();
 
-        let http = reserve_address();
+        let [http, quic] = [(); 2].map(|()| reserve_address());
         let line = format!(
-            "strobe up --no-agent --listen {http} --broker-listen 127.0.0.1:0 --rules rules \
+            "strobe up --no-agent --listen {http} --broker-listen {quic} --rules rules \
              --set broker.kubernetes.kubeconfig=kubeconfig {flags}"
         );
         let broker = LoggedProgram::start(&work, "b", &line);
         broker.await_text("Strobe is ready");
-        Self { broker, http, port, state, work }
+        Self { broker, http, quic, port, state, work }
     }
 
     fn set(&self, path: &str, status: u16, body: impl std::fmt::Display) {
@@ -248,4 +249,29 @@ fn rule_files_are_followed_through_the_swap_of_a_config_map() {
         wait(name, || cluster.rules().contains(name));
     }
     assert!(!cluster.rules().contains("FirstAlert"));
+}
+
+#[test]
+fn a_crashed_node_is_down_until_its_node_object_goes() {
+    let cluster = MockCluster::start("kube-nodes", "--set broker.kubernetes.nodes=true");
+    let quic = &cluster.quic;
+    cluster.list("/api/v1/nodes", &[object("", "node-1", &json!({}))]);
+    let token = strobe(&cluster.work, "b", "token create --reusable --ephemeral 2s");
+    let agents = ["node-1", "outside"].map(|name| {
+        LoggedProgram::agent(
+            &cluster.work,
+            name,
+            &format!("--broker {quic} --instance {name} --token {}", token.trim()),
+        )
+    });
+    cluster.await_count("node_load1", 2);
+    drop(agents);
+
+    let hosts = || strobe(&cluster.work, "b", "hosts");
+    wait("the host that is no node retires", || !hosts().contains("outside"));
+    strobe_tests::pause(3000);
+    assert!(hosts().contains("node-1"), "{}", hosts());
+
+    cluster.list("/api/v1/nodes", &[]);
+    wait("the node retires", || !hosts().contains("node-1"));
 }

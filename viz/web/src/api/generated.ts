@@ -2141,11 +2141,15 @@ export interface CopyStatus {
    */
   held_problem: string | null;
   /**
+   * Whether acknowledgements wait for the partner now.
+   */
+  is_awaited: boolean;
+  /**
    * Whether that broker has all of its data, apart from the last seconds.
    */
   is_complete: boolean;
   /**
-   * Whether acknowledgements wait for the partner.
+   * Whether the durability is `wal+peer`, so that nothing is acknowledged without a partner.
    */
   is_required: boolean;
   /**
@@ -3678,7 +3682,7 @@ export interface UserCertificate {
 export interface RequesterDescription {
   address: string | null;
   /**
-   * `null` unless the requester is an administrator, or could use a local link.
+   * `null` unless the requester is an administrator, or is on the broker's machine.
    */
   command: OperatorCommand | null;
   has_authorization: boolean;
@@ -3727,6 +3731,10 @@ export interface SignInStatus {
    * Whether a link from `strobe user link --browser` would work for this client.
    */
   has_local_link: boolean;
+  /**
+   * The client's Unix user, if it has to sign in only because it is another user than Strobe's, or a proxy.
+   */
+  local_user: string | null;
   /**
    * Whether there is no administrator yet.
    */

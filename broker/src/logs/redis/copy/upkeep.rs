@@ -215,7 +215,9 @@ impl TendedCopy {
 fn import(session: &CopySession, encoded: &[u8]) -> Result<(), LogRedisError> {
     match session.ingest.write(LogPayload::Handover(page::compress(encoded).into())) {
         LogReply::Stored => Ok(()),
-        LogReply::Retry(why) | LogReply::Refused(why) => Err(LogRedisError::Import(why)),
+        LogReply::Retry(why) | LogReply::Uncopied(why) | LogReply::Refused(why) => {
+            Err(LogRedisError::Import(why))
+        }
     }
 }
 

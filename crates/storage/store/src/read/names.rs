@@ -84,8 +84,11 @@ impl Store {
         let mut places = self.places_for(&compiled, range);
         places.sources.extend(self.peer_sources());
 
-        // Nearly all groups have the same metrics and label names.
-        if matchers.is_empty()
+        // Nearly all groups have the same metrics and label names. But a deleted series cannot stand for others.
+        let mut texts = LabelTexts::new(self, question, range);
+        let takes_examples = !texts.presence.has_deletions();
+        if takes_examples
+            && matchers.is_empty()
             && question.values_of.as_deref().is_none_or(|name| name == METRIC_NAME)
         {
             let mut seen = HashSet::new();
@@ -95,8 +98,8 @@ impl Store {
             });
         }
 
-        let mut texts = LabelTexts::new(self, question, range);
-        let is_about_metrics = question.values_of.as_deref() == Some(METRIC_NAME)
+        let is_about_metrics = takes_examples
+            && question.values_of.as_deref() == Some(METRIC_NAME)
             && compiled.iter().all(|matcher| matcher.name == METRIC_NAME);
         let search = if is_about_metrics { Self::search_metrics } else { Self::search_groups };
         search(self, &places.groups, &compiled, range, &mut |group| texts.add_group(&group))?;
@@ -210,7 +213,8 @@ impl<'a> LabelTexts<'a> {
         let finder =
             SeriesFinder::new(&self.store.shared.schemas, matchers, self.range, usize::MAX);
         let mut finder = finder.without_keeping_names().beside_snapshot(taken_at);
-        if self.question.values_of.as_deref() == Some(METRIC_NAME) {
+        if self.question.values_of.as_deref() == Some(METRIC_NAME) && !self.presence.has_deletions()
+        {
             finder = finder.for_metric_names();
         }
 
@@ -322,17 +326,18 @@ impl<'a> LabelTexts<'a> {
             return Ok(());
         }
 
+        let trusts_spans = !self.presence.has_deletions();
         let exists = |series: usize| {
             let section = group.index.section_of(series);
             let listed = &group.sections[section];
             let column = series - group.index.series_of(section).start;
-            self.range.covers(listed.span)
+            trusts_spans && self.range.covers(listed.span)
                 || listed
                     .source
                     .upgrade()
                     .is_some_and(|source| self.presence.exists(&source, listed.schema, column))
         };
-        if group.is_within_range || matching.any(exists) {
+        if trusts_spans && group.is_within_range || matching.any(exists) {
             self.add_all([text].into_iter())
         } else {
             Ok(())

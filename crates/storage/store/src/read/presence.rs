@@ -3,12 +3,14 @@
 //! A section has one time span, but the pushed series in it may begin and end at different times. Where the span
 //! reaches beyond the range, the blocks tell. As in Prometheus, a series also exists between two of its samples.
 //! Whatever cannot be told cheaply counts as existing: samples in Redis or in the archive, and damaged blocks.
+//! A series that a deletion selects is always looked for in the blocks, at the times that are not deleted.
 
 use super::block_cache::{BlockLocation, CacheAdmission, GroupKey};
 use super::segment_view::{SegmentSlice, SegmentView};
 use crate::block::{Block, BlockData, ColumnLifetimes};
 use crate::compact::bucket::{LAST, ROLLUP_FIELDS};
-use crate::write::head::{SectionShape, SeriesSource};
+use crate::deletion::DeletionList;
+use crate::write::head::{SectionShape, SeriesSource, SourceOrigin};
 use crate::{Store, TimeRange};
 use foldhash::HashMap;
 use std::sync::Arc;
@@ -21,20 +23,84 @@ pub(super) struct PresenceCheck<'a> {
     view: Option<Arc<SegmentView>>,
     /// The lifetimes of a section's columns near the range, by source and schema. `None` if all count as existing.
     stored: HashMap<(u128, u64), Option<Vec<TimeRange>>>,
+    deletions: Arc<DeletionList>,
+    /// The checks of the parts of the range that deletions have left.
+    parts: Vec<Self>,
 }
 
 impl<'a> PresenceCheck<'a> {
     pub(super) fn new(store: &'a Store, range: TimeRange) -> Self {
-        Self { store, range, view: None, stored: HashMap::default() }
+        Self {
+            store,
+            range,
+            view: None,
+            stored: HashMap::default(),
+            deletions: store.shared.deletions.list(),
+            parts: Vec::new(),
+        }
+    }
+
+    /// Returns whether a series may be missing from a section that lies within the range.
+    pub(super) fn has_deletions(&self) -> bool {
+        self.deletions.has_left_names()
     }
 
     /// Takes a column of a section whose span overlaps the range.
     pub(super) fn exists(&mut self, source: &SeriesSource, schema: u64, column: usize) -> bool {
-        let shape = source.read().shape_of(schema);
-        let is_in_doubt = |shape: &SectionShape| shape.is_remote && !self.range.covers(shape.span);
-        let Some(shape) = shape.filter(is_in_doubt).filter(|_| !self.store.has_redis()) else {
+        let Some(shape) = source.read().shape_of(schema) else { return true };
+        if let Some(left) = self.ranges_left(source, schema, column) {
+            let mut left = left.into_iter().filter(|range| range.meets(shape.span));
+            return left.any(|range| self.part(range).has_samples(source, schema, column, shape));
+        }
+
+        let is_in_doubt = shape.is_remote && !self.range.covers(shape.span);
+        !is_in_doubt
+            || self.is_newest_in_range(source, schema, column)
+            || self.has_samples(source, schema, column, shape)
+    }
+
+    fn ranges_left(
+        &self,
+        source: &SeriesSource,
+        schema: u64,
+        column: usize,
+    ) -> Option<Vec<TimeRange>> {
+        // Peers have left out what is deleted, and send no samples with the names.
+        if !self.has_deletions() || source.origin != SourceOrigin::Local {
+            return None;
+        }
+        let names = self.store.shared.section_schema(source, schema)?;
+        let labels = Arc::clone(&source.read().labels);
+        self.deletions.ranges_left(names.name(column), &labels, self.range)
+    }
+
+    fn part(&mut self, range: TimeRange) -> &mut Self {
+        let index = self.parts.iter().position(|part| part.range == range).unwrap_or_else(|| {
+            self.parts.push(Self::new(self.store, range));
+            self.parts.len() - 1
+        });
+        &mut self.parts[index]
+    }
+
+    /// The newest sample decides for nearly every series that is still written. Its time outlasts a deletion.
+    fn is_newest_in_range(&self, source: &SeriesSource, schema: u64, column: usize) -> bool {
+        let state = source.read();
+        state.sections.get(&schema).is_some_and(|section| {
+            let newest_ms = state.remote.mark(section.schema.name(column)).end_ms;
+            newest_ms != i64::MIN && self.range.contains(newest_ms)
+        })
+    }
+
+    fn has_samples(
+        &mut self,
+        source: &SeriesSource,
+        schema: u64,
+        column: usize,
+        shape: SectionShape,
+    ) -> bool {
+        if self.store.has_redis() {
             return true;
-        };
+        }
         let Some(in_head) =
             self.head_lifetime(source, schema, column).filter(|life| !self.range.meets(*life))
         else {
@@ -69,12 +135,7 @@ impl<'a> PresenceCheck<'a> {
         let state = source.read();
         let Some(section) = state.sections.get(&schema) else { return Some(TimeRange::EMPTY) };
 
-        // The newest sample decides for nearly every series that is still written.
         let name = section.schema.name(column);
-        let newest_ms = state.remote.mark(name).end_ms;
-        if newest_ms != i64::MIN && self.range.contains(newest_ms) {
-            return Some(self.range);
-        }
 
         let staged =
             state.remote.column(name).unwrap_or_default().iter().map(|sample| sample.time_ms);

@@ -140,7 +140,8 @@ fn a_cluster_needs_no_quorum_to_redact() {
     cluster.kill(0);
     cluster.restart(0);
     wait("the broker is up", || http_get(&addresses[0], "/-/healthy").is_ok());
-    wait("the push is stored", || push_at(&addresses[0], wall_ns(), &login(0)) == 204);
+    let time_ns = wall_ns();
+    wait("the push is stored", || push_at(&addresses[0], time_ns, &login(0)) == 204);
     let answer = cluster.get(0, "/loki/api/v1/query_range", &range_query(PUSHED, 0));
     let lines = lines_of(&entries_of(&answer));
     assert!(lines.len() == 1 && !lines[0].contains("alice"), "{lines:?}");

@@ -8,7 +8,7 @@ use std::process::Command;
 #[test]
 fn lokis_routes_answer_grafanas_requests() {
     let strobe = start_open("loki-api", &[("STROBE_LOGS_QUERY_LINES_MAX", "1000")]);
-    let http = &strobe.http.with_header("X-Scope-OrgID", "ignored");
+    let http = &strobe.http.with_header("X-Scope-OrgID", "fake");
     let at_ns = seconds_ago_ns(60);
     let shop = json!({ "service_name": "shop", "env": "prod" });
     push(http, &shop, at_ns, &["level=info status=200", "level=error status=500"]);

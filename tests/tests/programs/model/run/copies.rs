@@ -1,14 +1,16 @@
-//! The steps in which a disk is lost or goes back in time, in a cluster with `wal+peer`.
+//! The steps in which a disk is lost or goes back in time, in a cluster that acknowledges from two disks.
 
 use super::Runner;
 use crate::model::clock::{DAY_MS, HOUR_MS};
+use crate::model::fleet::DEFAULT_DURABILITY;
 use crate::model::plan::{DiskFault, LogStep};
 use std::fs;
 use std::process::Command;
 
 impl Runner<'_> {
     pub(super) fn break_disk(&mut self, fault: DiskFault, at: usize) {
-        self.fleet.require_copies(self.log_days);
+        let durability = if fault == DiskFault::Lost { DEFAULT_DURABILITY } else { "wal+peer" };
+        self.fleet.require_copies(durability, self.log_days);
         let dir = self.fleet.brokers[at].dir.clone();
         let snapshot = format!("{dir}.snapshot");
         if matches!(fault, DiskFault::Outdated | DiskFault::Snapshot) {
@@ -36,7 +38,12 @@ impl Runner<'_> {
             self.fleet.lose(at);
             self.fleet.command(other, &["cluster", "remove", &id]);
             self.fleet.launch(at);
-            return self.fleet.join(at, other);
+            self.fleet.join(at, other);
+
+            // The cluster cannot know that the lost broker did not go on alone. The model does.
+            self.fleet.await_copies();
+            self.fleet.command(other, &["cluster", "copies", "--forget-losses"]);
+            return;
         }
 
         for store in

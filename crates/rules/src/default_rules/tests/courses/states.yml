@@ -299,6 +299,7 @@ broker:
     'strobe_finding{code="redis-away"}': 0
     'strobe_finding{code="frames-lost"}': 0
     'strobe_finding{code="series-refused"}': 0
+    'strobe_finding{code="sender-refused", user="alloy"}': 0
     'strobe_finding{code="logs-refused"}': 0
     'strobe_finding{code="samples-cut"}': 0
     'strobe_finding{code="sealing-fails"}': 0
@@ -319,6 +320,7 @@ broker:
     RedisAway: {state: {'strobe_finding{code="redis-away"}': 1}}
     RowsLost: {state: {'strobe_finding{code="frames-lost"}': 1}}
     SeriesRefused: {state: {'strobe_finding{code="series-refused"}': 1}}
+    SenderRefused: {state: {'strobe_finding{code="sender-refused", user="alloy"}': 1}}
     LogsRefused: {state: {'strobe_finding{code="logs-refused"}': 1}}
     SizeLimitCutsRetention: {state: {'strobe_finding{code="samples-cut"}': 1}}
     SealingFails: {state: {'strobe_finding{code="sealing-fails"}': 1}}

@@ -1,0 +1,68 @@
+//! Tells a node that has crashed from one that was removed, by its Node object.
+
+use super::settings::KubeSettings;
+use super::watch::{ResourceWatch, WatchedKind, WatchedResource};
+use crate::hosts::ephemeral::{NodeLookup, NodeState};
+use crate::system::clock::monotonic;
+use crate::system::threads::lock;
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use strobe_scrape::kubernetes::config::ObjectKind;
+use strobe_wire::settings::Settings;
+
+struct NodeWatch {
+    nodes: Arc<ResourceWatch>,
+    /// When each host that was asked about last had a Node.
+    seen_at: HashMap<String, Instant>,
+    logged_error: Option<String>,
+}
+
+/// Begins to watch the Nodes, if that is configured.
+pub(crate) fn watch(settings: &Settings) -> NodeLookup {
+    let settings = KubeSettings::of(settings).expect("checked with the config");
+    if !settings.has_nodes {
+        return NodeLookup(Box::new(|_| NodeState::Absent));
+    }
+
+    let kind = ObjectKind::Node;
+    let resource =
+        WatchedResource::all(settings.server(), WatchedKind::Discovered(kind), kind.path(None));
+    let mut watch = NodeWatch {
+        nodes: ResourceWatch::shared(resource),
+        seen_at: HashMap::new(),
+        logged_error: None,
+    };
+    NodeLookup(Box::new(move |name| watch.state_of(name)))
+}
+
+impl NodeWatch {
+    fn state_of(&mut self, name: &str) -> NodeState {
+        let state = lock(&self.nodes.state);
+        if state.error != self.logged_error {
+            if let Some(why) = &state.error {
+                log::warn!("no ephemeral host is retired while the Nodes cannot be listed: {why}");
+            }
+            self.logged_error.clone_from(&state.error);
+        }
+        if state.revision == 0 || state.error.is_some() {
+            return NodeState::MayExist;
+        }
+
+        // An object's key begins with its namespace, and a Node has none.
+        let now = monotonic();
+        if state.objects.contains_key(format!("/{name}").as_str()) {
+            if self.seen_at.insert(name.to_owned(), now).is_none() {
+                self.seen_at.retain(|_, seen_at| now < *seen_at + REMEMBERED);
+            }
+            return NodeState::MayExist;
+        }
+        match self.seen_at.get(name) {
+            Some(seen_at) if now < *seen_at + REMEMBERED => NodeState::Deleted,
+            _ => NodeState::Absent,
+        }
+    }
+}
+
+/// A machine may run for a while after its Node has gone. After this, its silence alone retires it.
+const REMEMBERED: Duration = Duration::from_secs(3600);
