@@ -260,6 +260,7 @@ fn ask_socket(dir: &Path, request: ApiRequest, wait: Duration) -> Result<ApiResp
         io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => {
             RequestError::NoBroker(dir.to_owned())
         }
+        io::ErrorKind::PermissionDenied => RequestError::OtherUser(dir.to_owned()),
         _ => {
             RequestError::Unreachable { server: format!("the broker on {}", dir.display()), cause }
         }

@@ -11,6 +11,8 @@ pub(crate) enum RequestError {
         .0.display()
     )]
     NoBroker(PathBuf),
+    #[error("{} belongs to another user: run this command with sudo", .0.display())]
+    OtherUser(PathBuf),
     /// `server` is a URL, or "the broker on" a directory.
     #[error("{server} is not responding: {cause}")]
     Unreachable { server: String, cause: io::Error },
@@ -50,7 +52,10 @@ impl RequestError {
     pub(crate) fn is_temporary(&self) -> bool {
         match self {
             Self::Refused { status, .. } => matches!(status, 429 | 499..),
-            Self::NeedsKey | Self::NoRoute { .. } | Self::SamplesRefused { .. } => false,
+            Self::NeedsKey
+            | Self::OtherUser(_)
+            | Self::NoRoute { .. }
+            | Self::SamplesRefused { .. } => false,
             _ => true,
         }
     }

@@ -116,6 +116,17 @@ impl DoubledPushes {
         }
     }
 
+    /// Ends the doubt about removed brokers whose copies have been asked, since what a copy lacked is gone.
+    pub(super) fn forget_removed(&self, is_member: impl Fn(u64) -> bool) {
+        let mut absences = lock(&self.absences);
+        let is_settled = |broker: &u64, absence: &mut BrokerAbsence| {
+            absence.asked_of_copy == absence.parts.len() && !is_member(*broker)
+        };
+        if absences.extract_if(.., is_settled).count() > 0 {
+            self.save(&absences);
+        }
+    }
+
     /// Returns since when pushes have found a broker absent, which is now if this is the first.
     pub(super) fn absent_since_ns(&self, broker: u64, now_ns: i64) -> i64 {
         lock(&self.absences).entry(broker).or_insert_with(|| BrokerAbsence::since(now_ns)).since_ns
@@ -235,6 +246,22 @@ mod tests {
         pushes.ask_copies(200, |_, _| Some(encode_keys(&[1])));
         assert_eq!([80..90, 110..120].map(|it| pushes.warning(&it).is_some()), [true, false]);
         pushes.ask_copies(200, |_, _| panic!("it has been asked"));
+    }
+
+    #[test]
+    fn the_doubt_about_a_removed_owner_ends_once_its_copy_has_answered() {
+        let dir = TestDir::new("doubled-removed");
+        let warns_after_restart = || DoubledPushes::load(&dir).warning(&(0..200)).is_some();
+        let pushes = DoubledPushes::load(&dir);
+        pushes.note(2, &[PushedPart { keys: [1; 2], time_ns: 80..90 }], 100);
+
+        pushes.forget_removed(|_| false);
+        assert!(warns_after_restart(), "its copy has not been asked");
+        pushes.ask_copies(200, |_, _| Some(Vec::new()));
+        pushes.forget_removed(|_| true);
+        assert!(warns_after_restart(), "it may return with more");
+        pushes.forget_removed(|_| false);
+        assert!(!warns_after_restart());
     }
 
     #[test]

@@ -153,6 +153,8 @@ impl StreamOwners {
         self.doubled.ask_copies(wall_ns(), |broker, keys| {
             self.peers.ask_copy(broker, COPY_PUSH_KEYS_PATH, &keys)
         });
+        let members = self.peers.members();
+        self.doubled.forget_removed(|broker| members.contains_key(&broker));
     }
 
     /// Takes the entries that an absent broker's copy has out of `streams`.

@@ -229,6 +229,12 @@ impl ClusterService {
         let report = self.report()?;
         let member = find_member(&report, id)?;
         if !member.down && !is_forced {
+            // Only a leader marks a broker as down.
+            if report.leader.is_none() {
+                return Err(ServiceError::unavailable(
+                    "the cluster has no leader, so no broker can be removed; see `strobe cluster doctor`",
+                ));
+            }
             return Err(ServiceError::refused(format!(
                 "broker {id} is up: use `strobe cluster drain {id}` to remove it without a gap, or \
                  --force to remove it anyway"

@@ -235,7 +235,8 @@ pub(crate) fn of_cluster(
 
     if report.leader.is_none() {
         let why = "no known leader: fewer than half of the voters are reachable, or an election is in progress. \
-             Running brokers keep ingesting, but hosts cannot fail over and no changes can be made";
+             Hosts cannot fail over, and no changes can be made. Running brokers keep ingesting, by default after \
+             a pause of up to a minute if they have lost their partner";
         push_bad(&mut found, NO_LEADER, why);
     }
     check_members(report, vitals, &mut found);

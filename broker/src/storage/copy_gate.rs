@@ -75,7 +75,7 @@ impl CopyGate {
 /// Tells a sender why its data is not acknowledged.
 pub(crate) fn describe_wait(trouble: Option<&str>) -> String {
     format!(
-        "this broker acknowledges from two disks (wal+peer), and {}",
+        "this broker acknowledges from two disks (broker.durability), and {}",
         trouble.unwrap_or(CATCHING_UP)
     )
 }

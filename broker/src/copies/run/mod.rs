@@ -124,17 +124,25 @@ impl StateFollower {
         if off.is_some() {
             progress.wanted_at = monotonic();
         }
-        let trouble = off.map(str::to_owned).or_else(|| {
-            progress.link_problem.clone().filter(|_| progress.wal_lag_s() >= LAG_S_MAX)
-        });
+        let problem = progress.link_problem.clone();
+        let lag_s = progress.wal_lag_s();
+
         // This needs no quorum, so the table never calls such a copy synchronous.
-        let has_partner = has_full_copy && progress.wal_lag_s() < PARTNERLESS_S_MAX;
+        let is_only_partner_gone = problem.is_some() && view.other_voters().count() == 1;
+        let lag_s_max = if is_only_partner_gone { ONLY_PARTNER_S_MAX } else { PARTNERLESS_S_MAX };
+        let has_partner = has_full_copy && lag_s < lag_s_max;
         let is_wanted = progress.is_peer_wanted || self.durability == AUTO && has_partner;
         drop(progress);
 
         // After a change to `wal`, the table has to say so before anything is acknowledged without a copy.
         let gate = &service.parts.copy_gate;
         let is_required = is_wanted || gate.is_required() && view.has_synchronous_copy();
+        if gate.is_required() && !is_required && has_full_copy && !has_partner {
+            log::warn!(
+                "this broker has had no partner for {lag_s} s, and acknowledges from its own disk"
+            );
+        }
+        let trouble = off.map(str::to_owned).or_else(|| problem.filter(|_| lag_s >= LAG_S_MAX));
         gate.set_required(is_required, trouble.clone());
         match trouble {
             _ if !is_required => service.log_replies.release(service.log_replies.ticket()),
@@ -224,6 +232,8 @@ fn repeat(service: &CopyService, mut turn: impl FnMut()) {
 
 /// With `auto`, a broker acknowledges from its own disk once no partner has been current for so long.
 const PARTNERLESS_S_MAX: u64 = 60;
+/// The same in a cluster of two, where no other partner can be found. Pushes wait longer, so none is refused.
+const ONLY_PARTNER_S_MAX: u64 = 3;
 const TURN: Duration = Duration::from_millis(200);
 const STANDALONE_TURN: Duration = Duration::from_millis(500);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(120);

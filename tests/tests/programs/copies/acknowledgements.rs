@@ -2,10 +2,11 @@
 
 use super::site::{Acknowledged, CopySite};
 use crate::access::client::{HttpClient, encode_form, now_ms};
+use crate::support::{Broker, Cluster};
 use nix::sys::signal::Signal;
 use serde_json::json;
 use std::sync::atomic::{AtomicBool, Ordering};
-use strobe_tests::wait;
+use strobe_tests::{reserve_address, wait};
 
 fn await_two_disks(site: &CopySite, at: usize) {
     site.await_copies(at, 3);
@@ -62,6 +63,33 @@ fn a_broker_without_partners_refuses_for_a_minute_and_stores_a_repeated_push_onc
     let answer = http
         .wait_for(&format!("/loki/api/v1/query?{query}"), |answer| answer["warnings"].is_null());
     assert_eq!(answer["data"]["result"][0]["value"][1], "200");
+}
+
+/// No other partner can be found, so a pause would gain nothing.
+#[test]
+fn in_a_cluster_of_two_the_survivor_refuses_no_push() {
+    let addresses = [(); 2].map(|()| reserve_address());
+    let start = |at: usize| {
+        let program = ["strobe", "up", "--no-agent", "--listen", &addresses[at]];
+        let mut broker =
+            Broker::before_its_start(&format!("pair-{at}"), reserve_address(), &program);
+        broker.begin();
+        broker
+    };
+    let mut site = CopySite {
+        cluster: Cluster::made_of((0..2).map(start).collect()),
+        http: addresses.to_vec(),
+    };
+    wait("it waits for its partner", || {
+        site.cluster.get(0, "/api/strobe/v1/cluster", "")["members"][0]["copy"]["is_awaited"]
+            == true
+    });
+
+    site.cluster.kill(1);
+    let answer =
+        HttpClient::new(&site.http[0]).store_here(&json!({"team": "a"}), now_ms(), &["one"]);
+    assert_eq!(answer.status, 200, "{answer:?}");
+    site.await_text(0, "cluster remove 2", "the cluster has no leader");
 }
 
 /// A broker that stops answers every push that it has stored, or its sender would repeat that at another.
