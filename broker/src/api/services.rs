@@ -144,8 +144,7 @@ impl Services {
         logs::run::series::start(parts, self.logs.series.clone(), self.metrics.writes.clone())?;
         let LogServices { redis, ingest, series, .. } = &self.logs;
         logs::redis::run::start(parts, redis, ingest, series, &self.storage.redis)?;
-        let nodes = scraping::kubernetes::nodes::watch(&parts.config.settings);
-        hosts::start(parts, &self.hosts, check_messages, nodes)?;
+        hosts::start(parts, &self.hosts, check_messages)?;
 
         scraping::start(parts, &self.scraping)?;
         forwarding::start(&self.forwarding)?;

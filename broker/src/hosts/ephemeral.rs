@@ -1,21 +1,8 @@
 //! Decides when a host that enrolled as ephemeral retires, and when it is back. The owner of its shard does that.
 
+use crate::scraping::kubernetes::nodes::NodeState;
 use strobe_cluster::kinds::grants::{GrantChange, HostGrant, HostRetirement};
 use strobe_wire::message::HostInfo;
-
-/// What Kubernetes says of the Node that has a host's name.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum NodeState {
-    /// It exists, or the list of Nodes is not known. A silent host is then down.
-    MayExist,
-    /// It has lately been deleted.
-    Deleted,
-    /// There is none, or Nodes are not watched.
-    Absent,
-}
-
-/// Looks a host's name up among the Nodes. They are watched by a feature above this one.
-pub(crate) struct NodeLookup(pub(crate) Box<dyn FnMut(&str) -> NodeState + Send>);
 
 /// `listened_ms` is for how long this broker would have heard the host.
 pub(super) fn change_for(

@@ -8,7 +8,7 @@ mod check_list_service;
 pub(crate) mod check_service;
 pub mod checks;
 pub mod devices;
-pub(crate) mod ephemeral;
+mod ephemeral;
 mod flapping;
 pub(crate) mod grant_service;
 pub(crate) mod host_service;

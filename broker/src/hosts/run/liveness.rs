@@ -6,12 +6,13 @@
 use crate::cluster::run::PlaneHandle;
 use crate::cluster::{ClusterReport, host_record};
 use crate::hosts::HostServices;
-use crate::hosts::ephemeral::{self, NodeLookup};
+use crate::hosts::ephemeral;
 use crate::hosts::host_service::HostService;
 use crate::hosts::liveness::{HostAccount, LivenessTick, LivenessTracker};
 use crate::hosts::session_counts::SessionCounts;
 use crate::metrics::write_service::WriteService;
 use crate::parts::BrokerParts;
+use crate::scraping::kubernetes::nodes::{NodeState, NodeWatch};
 use crate::storage::registry::HostRegistry;
 use crate::system::clock::{elapsed_ms, monotonic, wall_ms};
 use crate::system::error::BrokerError;
@@ -38,7 +39,7 @@ struct LivenessLoop {
     started_at: Instant,
     shards: OwnShards,
     retired: RetiredHosts,
-    nodes: NodeLookup,
+    nodes: Option<NodeWatch>,
     /// Hosts that other brokers have listed. Some may become this broker's one day, and never connect.
     hosts_at_peers: HashMap<HostId, HostInfo>,
     ask_peers_at: Instant,
@@ -75,11 +76,7 @@ struct PendingWrite {
 }
 
 /// Starts the thread, which ends soon after the broker begins to stop.
-pub(crate) fn start(
-    parts: &BrokerParts,
-    services: &HostServices,
-    nodes: NodeLookup,
-) -> Result<(), BrokerError> {
+pub(crate) fn start(parts: &BrokerParts, services: &HostServices) -> Result<(), BrokerError> {
     let now = monotonic();
     let liveness = LivenessLoop {
         registry: parts.registry.clone(),
@@ -92,7 +89,7 @@ pub(crate) fn start(
         started_at: now,
         shards: OwnShards::Unknown,
         retired: RetiredHosts { targets_mark: None, since_ms: HashMap::new(), refresh_at: now },
-        nodes,
+        nodes: NodeWatch::start(&parts.config.settings),
         hosts_at_peers: HashMap::new(),
         ask_peers_at: now,
         listening_since: now,
@@ -217,10 +214,11 @@ impl LivenessLoop {
                 .get(&id)
                 .filter(|it| it.terms.ephemeral_ms.is_some() && self.shards.contain(id));
             let change = grant.and_then(|it| {
+                let node = self.nodes.as_mut().map(|nodes| nodes.state_of(&info.hello.instance));
                 ephemeral::change_for(
                     it,
                     info,
-                    self.nodes.0(&info.hello.instance),
+                    node.unwrap_or(NodeState::Absent),
                     wall_ms(),
                     elapsed_ms(self.listening_since).cast_signed(),
                 )

@@ -12,7 +12,6 @@ mod takeover;
 
 use super::HostServices;
 use super::check_service::CheckMessage;
-use super::ephemeral::NodeLookup;
 use crate::parts::BrokerParts;
 use crate::system::error::BrokerError;
 use std::sync::mpsc::Receiver;
@@ -22,10 +21,9 @@ pub(crate) fn start(
     parts: &BrokerParts,
     services: &HostServices,
     check_messages: Receiver<CheckMessage>,
-    nodes: NodeLookup,
 ) -> Result<(), BrokerError> {
     grants::start(parts, services.grants.clone())?;
     checks::start(parts, services, check_messages)?;
     series_ends::start(parts, services)?;
-    liveness::start(parts, services, nodes)
+    liveness::start(parts, services)
 }

@@ -2,7 +2,6 @@
 
 use super::settings::KubeSettings;
 use super::watch::{ResourceWatch, WatchedKind, WatchedResource};
-use crate::hosts::ephemeral::{NodeLookup, NodeState};
 use crate::system::clock::monotonic;
 use crate::system::threads::lock;
 use std::collections::HashMap;
@@ -11,33 +10,44 @@ use std::time::{Duration, Instant};
 use strobe_scrape::kubernetes::config::ObjectKind;
 use strobe_wire::settings::Settings;
 
-struct NodeWatch {
+/// What Kubernetes says of the Node that has a host's name.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum NodeState {
+    /// It exists, or the list of Nodes is not known. A silent host is then down.
+    MayExist,
+    /// It has lately been deleted.
+    Deleted,
+    /// There is none, or Nodes are not watched.
+    Absent,
+}
+
+pub(crate) struct NodeWatch {
     nodes: Arc<ResourceWatch>,
     /// When each host that was asked about last had a Node.
     seen_at: HashMap<String, Instant>,
     logged_error: Option<String>,
 }
 
-/// Begins to watch the Nodes, if that is configured.
-pub(crate) fn watch(settings: &Settings) -> NodeLookup {
-    let settings = KubeSettings::of(settings).expect("checked with the config");
-    if !settings.has_nodes {
-        return NodeLookup(Box::new(|_| NodeState::Absent));
+impl NodeWatch {
+    /// Begins to watch the Nodes, if that is configured.
+    pub(crate) fn start(settings: &Settings) -> Option<Self> {
+        let settings = KubeSettings::of(settings).expect("checked with the config");
+        let kind = ObjectKind::Node;
+        settings.has_nodes.then(|| {
+            let resource = WatchedResource::all(
+                settings.server(),
+                WatchedKind::Discovered(kind),
+                kind.path(None),
+            );
+            Self {
+                nodes: ResourceWatch::shared(resource),
+                seen_at: HashMap::new(),
+                logged_error: None,
+            }
+        })
     }
 
-    let kind = ObjectKind::Node;
-    let resource =
-        WatchedResource::all(settings.server(), WatchedKind::Discovered(kind), kind.path(None));
-    let mut watch = NodeWatch {
-        nodes: ResourceWatch::shared(resource),
-        seen_at: HashMap::new(),
-        logged_error: None,
-    };
-    NodeLookup(Box::new(move |name| watch.state_of(name)))
-}
-
-impl NodeWatch {
-    fn state_of(&mut self, name: &str) -> NodeState {
+    pub(crate) fn state_of(&mut self, name: &str) -> NodeState {
         let state = lock(&self.nodes.state);
         if state.error != self.logged_error {
             if let Some(why) = &state.error {
