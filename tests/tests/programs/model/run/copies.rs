@@ -31,9 +31,8 @@ impl Runner<'_> {
         self.fleet.halt(at);
         self.view.lock().unwrap().addresses.remove(at);
         self.take_log_step(LogStep::Delete, other);
-        self.check_every_broker();
-        self.check_lines();
 
+        // By default a copy warns while it stands in, so answers must be whole only after the recovery.
         if fault == DiskFault::Lost {
             self.fleet.lose(at);
             self.fleet.command(other, &["cluster", "remove", &id]);
@@ -45,6 +44,9 @@ impl Runner<'_> {
             self.fleet.command(other, &["cluster", "copies", "--forget-losses"]);
             return;
         }
+
+        self.check_every_broker();
+        self.check_lines();
 
         for store in
             if fault == DiskFault::Thinned { &["store/segments"][..] } else { &["store", "logs"] }
