@@ -172,6 +172,10 @@ describe("a check's old series end", { concurrency: true }, () => {
     await broker.command("checks", "add", "--every=1d", "backup");
     for (const host of ["site", "whole", "machine"]) await untilListed(broker, host, isDown);
 
+    // A check is listed before its first samples are stored.
+    const storedHosts = () => result(broker, "count by (instance) (count_over_time(strobe_check_info[1h]))");
+    await until("every check has samples", async () => (await storedHosts()).length === 4);
+
     const store = join(broker.state, "store");
     const earlierStore = join(temporaryDir(), "store");
     await broker.pauseDuring(() => cpSync(store, earlierStore, { recursive: true }));
@@ -186,8 +190,7 @@ describe("a check's old series end", { concurrency: true }, () => {
       cpSync(earlierStore, store, { recursive: true });
       await broker.restart();
 
-      const names = await result(broker, "count by (instance) (count_over_time(strobe_check_info[1h]))");
-      assert.equal(names.length, 4);
+      assert.equal((await storedHosts()).length, 4);
       await untilAllEnded(broker);
     }
   });

@@ -43,7 +43,9 @@ fn push_noise(site: &CopySite, at: usize, mebibytes: usize) {
             LineMap((0..16).map(|line| (text((batch, line)), now_ms() - 7_200_000)).collect());
         wait("it is stored", || lines.push_as(&site.http[at], stream) == 204);
     }
-    site.command(at, "logs compact");
+    wait("it is in segments", || {
+        run("strobe", &["logs", "compact", "--dir", &site.cluster.dir(at)]).0
+    });
 }
 
 #[test]
@@ -67,7 +69,8 @@ fn a_copy_answers_while_its_recovery_waits_for_room() {
 fn an_interrupted_first_copy_continues_and_is_no_reason_to_give_up_a_disk() {
     let mut site =
         CopySite::start("interrupted", ["copies=1 copies_rate=1MiB", "copies=1", "copies=1"]);
-    push_noise(&site, 0, 6);
+    // At this rate, the copy takes longer than a busy machine needs for the next steps.
+    push_noise(&site, 0, 12);
     site.await_text(0, "cluster copies 2", "now keeps 2");
     site.await_text(0, "cluster copies", "copying to broker 2");
     site.cluster.kill(0);
