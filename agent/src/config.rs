@@ -12,6 +12,8 @@ use crate::inputs::config::INPUT_KEYS;
 use crate::logs::config::{LOG_KEYS, LogsConfig};
 use crate::sampler::{CollectorChoice, Sampler, SamplerConfig, ScoringMode, collector};
 use crate::schemas::SchemaTableState;
+#[cfg(feature = "services")]
+use crate::services::config::{SERVICE_KEYS, ServicesConfig};
 use crate::spool::SpoolConfig;
 use keys::HOST_KEYS;
 use std::fmt;
@@ -119,17 +121,22 @@ pub struct RecorderConfig {
 /// All keys of the agent. They may also be set in the file named by `--config` (`STROBE_CONFIG`).
 pub const KEYS: &[SettingKey] = &{
     // Slices cannot be concatenated in a constant, so the keys are copied.
-    let mut all = [HOST_KEYS[0]; HOST_KEYS.len() + INPUT_KEYS.len() + LOG_KEYS.len()];
+    let mut all =
+        [HOST_KEYS[0]; HOST_KEYS.len() + INPUT_KEYS.len() + SERVICE_KEYS.len() + LOG_KEYS.len()];
     let (host, rest) = all.split_at_mut(HOST_KEYS.len());
-    let (inputs, logs) = rest.split_at_mut(INPUT_KEYS.len());
+    let (inputs, rest) = rest.split_at_mut(INPUT_KEYS.len());
+    let (services, logs) = rest.split_at_mut(SERVICE_KEYS.len());
     host.copy_from_slice(HOST_KEYS);
     inputs.copy_from_slice(INPUT_KEYS);
+    services.copy_from_slice(SERVICE_KEYS);
     logs.copy_from_slice(LOG_KEYS);
     all
 };
 
 #[cfg(not(feature = "inputs"))]
 const INPUT_KEYS: &[SettingKey] = &[];
+#[cfg(not(feature = "services"))]
+const SERVICE_KEYS: &[SettingKey] = &[];
 #[cfg(not(feature = "logs"))]
 const LOG_KEYS: &[SettingKey] = &[];
 
@@ -167,6 +174,8 @@ impl AgentConfig {
         container_default(settings)?;
         #[cfg(feature = "logs")]
         LogsConfig::new(settings)?;
+        #[cfg(feature = "services")]
+        ServicesConfig::new(settings)?;
 
         Ok(Self {
             recorder: is_on.then_some(recorder),
@@ -413,6 +422,8 @@ const BROKER_ONLY_KEYS: &[&str] = &[
     "agent.spool.memory",
     "agent.commands",
     "agent.cost_max",
+    #[cfg(feature = "services")]
+    "agent.service.*",
     #[cfg(feature = "logs")]
     "agent.logs.paths",
     #[cfg(feature = "logs")]

@@ -21,6 +21,8 @@ pub mod schemas;
 pub mod ring;
 pub mod sealer;
 
+mod delivery;
+
 pub mod score;
 
 pub mod recorder;
@@ -38,6 +40,9 @@ pub mod uplink;
 
 #[cfg(feature = "logs")]
 pub mod logs;
+
+#[cfg(feature = "services")]
+mod services;
 
 pub mod run;
 

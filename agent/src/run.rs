@@ -26,6 +26,8 @@ mod recording;
 mod reload;
 mod sampler_loop;
 mod schedule;
+#[cfg(feature = "services")]
+mod services;
 mod shutdown_notice;
 mod stop;
 mod threads;
@@ -38,6 +40,7 @@ pub use stop::StopHandle;
 
 use crate::clock;
 use crate::config::AgentConfig;
+use crate::delivery::DeliveryProgress;
 #[cfg(feature = "logs")]
 use crate::inputs::RowOutbox;
 #[cfg(feature = "logs")]
@@ -55,6 +58,7 @@ use crate::uplink::UplinkStatus;
 use hugepage_config::{MemoryRegion, WantedPages};
 use network::NetworkParts;
 use network_loop::NetworkLoop;
+use nix::sys::eventfd::{EfdFlags, EventFd};
 use reload::Reloader;
 use sampler_loop::{SamplerLoop, run_sampler};
 use shutdown_notice::ShutdownNotice;
@@ -176,10 +180,8 @@ fn set_up(
     let (schedule, shipper) = (reloader.schedule(config), reloader.restart_recorder(config)?);
     let reload_slot = reloader.reload_slot();
 
-    let ring = ring.reader;
     let spool_counters = Arc::new(SpoolCounters::default());
-    let spool_section = SpoolSection::new(Arc::clone(&spool_counters), Arc::clone(&table));
-    let spool = config.spool();
+    let delivery = delivery_progress(config)?;
     let parts = NetworkParts {
         #[cfg(feature = "logs")]
         logs: start_logs(config, status, &hello, &table)?,
@@ -188,10 +190,11 @@ fn set_up(
         identity,
         token,
         hello: hello.clone(),
-        ring,
+        ring: ring.reader,
         table: Arc::clone(&table),
-        spool,
-        spool_counters,
+        spool: config.spool(),
+        spool_counters: Arc::clone(&spool_counters),
+        delivery: Arc::clone(&delivery),
         status: Arc::clone(&status.uplink),
         trigger,
         config: config.clone(),
@@ -206,19 +209,33 @@ fn set_up(
         sealer,
         cloned_from,
         shipper,
-        spool: spool_section,
+        spool: SpoolSection::new(spool_counters, Arc::clone(&table)),
         reload_slot,
         shutdown: ShutdownNotice::new(sampler_config.rootfs, &config.dir, Arc::clone(&table)),
         #[cfg(feature = "inputs")]
-        inputs: inputs::start(&config.inputs, Some(hello.instance), &table, &stop)?
+        inputs: inputs::start(&config.inputs, Some(hello.instance), &table, &delivery, &stop)?
             .map(|i| i.outbox()),
         #[cfg(feature = "logs")]
         logs: LogSection::new(Arc::clone(&status.logs), &table, status.derived_rows.clone()),
+        #[cfg(feature = "services")]
+        services: services::start(config, &table, &stop)?,
+        delivery,
     };
     let sampling = spawn("strobe-sample", move || {
         run_sampler(sampler_loop, schedule, &sampler_handle, &stop)
     })?;
     Ok(network_loop.with_sampler_thread(sampling))
+}
+
+#[cfg_attr(not(feature = "inputs"), expect(unused_variables, reason = "it has no inputs"))]
+fn delivery_progress(config: &AgentConfig) -> Result<Arc<DeliveryProgress>, AgentError> {
+    let create = || EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK);
+    #[cfg(feature = "inputs")]
+    let has_waiting_senders = config.inputs.remote_write.is_some();
+    #[cfg(not(feature = "inputs"))]
+    let has_waiting_senders = false;
+    let rows_event = has_waiting_senders.then(create).transpose();
+    Ok(Arc::new(DeliveryProgress::new(rows_event.map_err(error::io_error("create an eventfd"))?)))
 }
 
 #[cfg(feature = "logs")]

@@ -131,6 +131,12 @@ impl FrameSealer {
         self.seq
     }
 
+    /// Returns how many frames may be sealed between two ticks. That leaves half of the ring to the next tick.
+    #[cfg(feature = "inputs")]
+    pub(crate) fn spare_frames(&self) -> u64 {
+        (self.writer.slots() / 2).saturating_sub(self.writer.occupied())
+    }
+
     /// Frames lost in this boot.
     #[must_use]
     pub fn lost(&self) -> u64 {

@@ -103,6 +103,8 @@ pub struct Uplink {
     spooled: Option<(u64, u64)>,
     /// When the ring is next moved to the spool. `None` while a broker takes frames.
     spool_due: Option<Instant>,
+    /// Whether a sender waits until a frame is safe.
+    is_awaited: bool,
     replay: SpoolReplay,
     /// The pending renewal request, with its private key.
     renewing: Option<pki::CertificateRequest>,
@@ -176,6 +178,7 @@ impl Uplink {
             clocks: None,
             spooled: None,
             spool_due: None,
+            is_awaited: false,
             replay: SpoolReplay::default(),
             renewing: None,
             renewed: None,

@@ -17,7 +17,7 @@ pub use crate::alerting::routes::acks::{AckCount, UnackCount};
 pub use crate::alerting::routes::channel_form::{ExportedChannels, SavedChannel};
 pub use crate::alerting::routes::channels::{
     ChannelList, ChannelTestResult, DeliveryLog, ListedChannel, ListedDelivery, ListedRota,
-    OnCallList,
+    OnCallList, UnroutedAlert,
 };
 pub use crate::alerting::routes::default_rules::{
     DefaultRuleList, ListedDefaultRule, ListedThreshold,

@@ -46,16 +46,23 @@ pub(crate) fn set(text: &str, key: &str, value: &str) -> Result<String, CliError
 /// Returns `text` without `key`.
 pub(crate) fn unset(text: &str, key: &str) -> Result<String, CliError> {
     let KeyPlace { mut document, parents, last } = parse(text, key)?;
-    let root: &mut dyn TableLike = document.as_table_mut();
-    let table = parents
-        .iter()
-        .try_fold(root, |table, parent| table.get_mut(parent.get())?.as_table_like_mut());
-    match table.and_then(|table| table.remove(last.get())) {
+    match remove(document.as_table_mut(), &parents, &last) {
         Some(_) => Ok(document.to_string()),
         None => Err(CliError::usage(format!(
             "the fleet configuration does not set {key}; see `strobe config show`"
         ))),
     }
+}
+
+/// Also removes the tables that are left empty: an empty `[agent.labels]` would take a host's own labels away.
+fn remove(table: &mut dyn TableLike, parents: &[Key], last: &Key) -> Option<Item> {
+    let Some((parent, rest)) = parents.split_first() else { return table.remove(last.get()) };
+    let inner = table.get_mut(parent.get())?.as_table_like_mut()?;
+    let removed = remove(inner, rest, last)?;
+    if inner.is_empty() {
+        table.remove(parent.get());
+    }
+    Some(removed)
 }
 
 fn parse(text: &str, key: &str) -> Result<KeyPlace, CliError> {
@@ -85,6 +92,12 @@ mod tests {
             set("", "broker.logs.size_max", "1.5TB").unwrap(),
             "[broker.logs]\nsize_max = \"1.5TB\"\n"
         );
+    }
+
+    #[test]
+    fn unsetting_the_last_label_leaves_the_hosts_their_own() {
+        let text = set(TEXT, "agent.labels.env", "prod").unwrap();
+        assert_eq!(unset(&text, "agent.labels.env").unwrap(), TEXT);
     }
 
     #[test]

@@ -83,7 +83,7 @@ fn delete(args: &SeriesDeleteArgs) -> Result<String, CliError> {
     // There may be more series than can be listed.
     if args.yes {
         post_form(&args.broker, "/api/v1/admin/tsdb/delete_series", form.join("&"))?;
-        return Ok("Deleted all matching samples. Samples that arrive later for those series and times are deleted too, until `strobe series clean`.".to_owned());
+        return Ok("Deleted all matching samples.".to_owned());
     }
 
     let data = found?.data;

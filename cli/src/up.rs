@@ -249,6 +249,10 @@ fn serve(args: &UpArgs, loaded: &LoadedSettings, broker: &Broker) -> Result<(), 
         }
     }
 
+    if !args.no_agent {
+        offer_access_logs(&loaded.agent()?);
+    }
+
     // This thread blocks on the signals, so another one has to look after the agent.
     let stopping = AtomicBool::new(false);
     let outcome = std::thread::scope(|scope| {
@@ -271,6 +275,21 @@ fn serve(args: &UpArgs, loaded: &LoadedSettings, broker: &Broker) -> Result<(), 
         viz.stop();
     }
     outcome
+}
+
+/// Names the access logs that it counts, unless some files are collected already.
+fn offer_access_logs(config: &agent::AgentConfig) {
+    let logs = strobe_agent::doctor::access_logs(config);
+    if !logs.is_empty()
+        && ["agent.logs.paths", "agent.logs.files.*"]
+            .iter()
+            .all(|key| config.settings.text(key).is_empty())
+    {
+        let list = strobe_wire::foreign::line(&logs.join(",")).into_owned();
+        output::print(&format!(
+            "Requests are counted in the access logs. To search their lines too, add: --logs {list}"
+        ));
+    }
 }
 
 /// Keeps the agent enrolled with this broker until `stopping` is set, then stops it. The flag carries no

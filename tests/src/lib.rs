@@ -67,7 +67,11 @@ pub fn run(program: &str, args: &[&str]) -> (bool, String, String) {
 pub fn run_with(program: &str, env: &[(&str, &str)], args: &[&str]) -> (i32, String, String) {
     let path = binary(program);
     let mut command = Command::new(&path);
-    command.args(args).env_remove("STROBE_DIR").envs(env.iter().copied());
+    command
+        .args(args)
+        .env_remove("STROBE_DIR")
+        .env("STROBE_FIND_SERVICES", "false")
+        .envs(env.iter().copied());
     let out = command.output().unwrap_or_else(|e| panic!("{}: {e}", path.display()));
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let code = out.status.code().expect("it ends by itself");

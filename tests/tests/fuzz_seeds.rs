@@ -73,6 +73,7 @@ targets! {
     bucket "../fuzz/fuzz_targets/bucket.rs",
     copy_request "../fuzz/fuzz_targets/copy_request.rs",
     scrape "../fuzz/fuzz_targets/scrape.rs",
+    services "../fuzz/fuzz_targets/services.rs",
     wal "../fuzz/fuzz_targets/wal.rs",
 }
 

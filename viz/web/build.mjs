@@ -11,7 +11,10 @@ import { chunkGroups } from "./chunk-groups.mjs";
 
 const FIRST_LOAD_BYTES_MAX = 110_000;
 /** The style sheets that are not part of style.css, with the pages that load them. See src/app/page-style.ts. */
-const PAGE_STYLES = { "fleet.css": ["fleet", "containers", "filesystems"], "host.css": ["host", "compare"] };
+const PAGE_STYLES = {
+  "fleet.css": ["fleet", "containers", "filesystems"],
+  "host.css": ["host", "compare", "services/detail"],
+};
 const here = dirname(fileURLToPath(import.meta.url));
 const dist = resolve(process.argv.find((word) => word.startsWith("--out="))?.slice(6) || join(here, "dist"));
 

@@ -130,6 +130,15 @@ pub fn without_secrets(text: &str) -> String {
     out + rest
 }
 
+/// Hides the value of each word `password=…`, which people write after a database's URL.
+pub(crate) fn without_password_options(text: &str) -> String {
+    let hide = |word: &str| match word.split_once('=') {
+        Some((name, _)) if name.eq_ignore_ascii_case("password") => format!("{name}={HIDDEN}"),
+        _ => word.to_owned(),
+    };
+    Vec::from_iter(text.split(' ').map(hide)).join(" ")
+}
+
 /// Hides the login, and parameters whose names suggest a secret, in the part of a URL after its scheme.
 fn hide_secrets(rest: &str) -> String {
     // Cut at the very last '@', so that a password with an unescaped '/' or '@' is hidden too.
@@ -167,6 +176,14 @@ const AMBIGUOUS: &str = "cannot tell where the password ends and the host begins
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_password_after_a_url_is_hidden_and_its_file_is_not() {
+        assert_eq!(
+            without_password_options("db=mysql://db PASSWORD=secret password_file=/etc/pw"),
+            "db=mysql://db PASSWORD=*** password_file=/etc/pw"
+        );
+    }
 
     #[test]
     fn no_secret_is_printed() {

@@ -17,7 +17,7 @@ pub use value::SettingSource;
 
 use crate::fleet_config::PIPELINES;
 use crate::schema::{Labels, is_label_name};
-use crate::secret_url::{HIDDEN, SecretUrl, without_secrets};
+use crate::secret_url::{HIDDEN, SecretUrl, without_password_options, without_secrets};
 use std::collections::BTreeMap;
 use std::fmt;
 use value::{SettingPart, SettingValue};
@@ -498,7 +498,7 @@ fn hide_secrets(name: &str, text: &str) -> String {
             true => SecretUrl::new(text).place(),
             false => SecretUrl::new(text).to_string(),
         },
-        _ => without_secrets(text),
+        _ => without_password_options(&without_secrets(text)),
     }
 }
 

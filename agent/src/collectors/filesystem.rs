@@ -350,11 +350,13 @@ impl MountEntry {
 
     /// Returns its values in the order of [`columns`](Self::columns).
     fn values(&self, answer: StatfsResult) -> [Option<u64>; COLUMN_NAMES.len()] {
+        // Only a mount that needs a server or another process has the last column.
+        let is_unresponsive = matches!(answer, StatfsResult::Disconnected | StatfsResult::Hung);
+        let unresponsive = (!self.answers_from_memory()).then_some(u64::from(is_unresponsive));
         match answer {
             StatfsResult::Pending => [None; COLUMN_NAMES.len()],
-            StatfsResult::Failed | StatfsResult::Hung => {
-                // Only `node_filesystem_device_error` has a value.
-                [Some(1), None, None, None, None, None, None]
+            StatfsResult::Failed | StatfsResult::Disconnected | StatfsResult::Hung => {
+                [Some(1), None, None, None, None, None, None, unresponsive]
             }
             StatfsResult::Space(space) => [
                 Some(0),
@@ -364,6 +366,7 @@ impl MountEntry {
                 Some(space.available_bytes),
                 Some(space.files),
                 Some(space.files_free),
+                unresponsive,
             ],
         }
     }
@@ -404,7 +407,7 @@ fn truncate_mounts(mounts: &mut Vec<MountEntry>) -> usize {
     over
 }
 
-const COLUMN_NAMES: [&str; 7] = [
+const COLUMN_NAMES: [&str; 8] = [
     "node_filesystem_device_error",
     "node_filesystem_readonly",
     "node_filesystem_size_bytes",
@@ -412,6 +415,7 @@ const COLUMN_NAMES: [&str; 7] = [
     "node_filesystem_avail_bytes",
     "node_filesystem_files",
     "node_filesystem_files_free",
+    "strobe_filesystem_unresponsive",
 ];
 /// The kernel signals mounts that come, go and change, but not a file system that it makes read-only
 /// after an error. So the list is read at least this often.
@@ -423,7 +427,7 @@ const LINE_BYTES_MAX: usize = 64 << 10;
 
 const KINDS_TRUSTED: [&str; 10] =
     ["ext2", "ext3", "ext4", "xfs", "btrfs", "tmpfs", "ramfs", "vfat", "f2fs", "zfs"];
-/// Each mount has seven columns.
+/// Each mount has eight columns.
 const MOUNTS_MAX: usize = if cfg!(feature = "small") { 512 } else { 4096 };
 
 #[cfg(test)]

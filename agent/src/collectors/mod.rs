@@ -23,7 +23,7 @@ mod bcache;
 mod bonding;
 mod btrfs;
 mod buddyinfo;
-mod cgroup;
+pub(crate) mod cgroup;
 mod cgroups;
 mod clocksource;
 mod conntrack;
@@ -97,6 +97,8 @@ pub(crate) use crate::kernel::process_files::page_bytes;
 use common::Collector;
 pub(crate) use common::{COUNTER, GAUGE, column};
 pub(crate) use systemd::is_systemd_stopping;
+#[cfg(feature = "services")]
+pub(crate) use systemd::unit_state;
 
 /// Every collector that the agent knows.
 ///

@@ -235,6 +235,15 @@ impl SystemdUnit {
     }
 }
 
+/// Returns a unit's state, such as `failed`, unless systemd cannot be asked.
+#[cfg(feature = "services")]
+pub(crate) fn unit_state(rootfs: &Path, unit: &str) -> Option<String> {
+    let mut bus = DbusConnection::connect(&rootfs.join(BUS_SOCKET)).ok()?;
+    let call =
+        DbusCall { member: "ListUnitsByNames", strings: &[unit], is_array: true, ..MANAGER_CALL };
+    parse(bus.call_all(&[call]).ok()?.pop()??)?.pop().map(|unit| unit.state)
+}
+
 /// Returns the names in a list of units.
 pub(super) fn unit_names(list: DbusBody) -> Option<Vec<String>> {
     Some(parse(list)?.into_iter().map(|unit| unit.name).collect())

@@ -6,7 +6,7 @@ pub struct DoctorFinding {
     /// How serious it is.
     pub state: FindingSeverity,
     /// Which part it is about: `files`, `sight`, `kernel`, `pressure`, `memory`, `clock`, `state`, `spool`,
-    /// `logs`, `broker`, `config`.
+    /// `logs`, `service`, `broker`, `config`.
     pub area: &'static str,
     /// What was looked at.
     pub name: String,

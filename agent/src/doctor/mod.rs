@@ -10,9 +10,13 @@ mod json;
 #[cfg(feature = "logs")]
 mod logs;
 mod probe;
+#[cfg(feature = "services")]
+mod services;
 mod state;
 
 pub use finding::{DoctorFinding, FindingSeverity};
+#[cfg(feature = "services")]
+pub use services::access_logs;
 
 use crate::config::AgentConfig;
 use crate::costs::{self, CollectorCost};
@@ -75,6 +79,8 @@ pub fn examine(
     findings.extend(state::check(config, now));
     #[cfg(feature = "logs")]
     findings.extend(logs::check(config));
+    #[cfg(feature = "services")]
+    findings.extend(services::check(config, now));
     findings.push(broker(config, reached));
     findings.extend(settings(config));
 

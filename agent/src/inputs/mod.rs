@@ -37,7 +37,7 @@ pub(crate) mod latest;
 #[cfg(feature = "inputs")]
 mod local_targets;
 #[cfg(feature = "inputs")]
-mod options;
+pub(crate) mod options;
 #[cfg(feature = "inputs")]
 pub mod outbox;
 #[cfg(feature = "inputs")]
@@ -55,4 +55,4 @@ pub use outbox::RowOutbox;
 #[cfg(any(fuzzing, feature = "fuzz"))]
 pub mod fuzz;
 #[cfg(all(test, feature = "inputs"))]
-mod test_support;
+pub(crate) mod test_support;

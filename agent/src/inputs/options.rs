@@ -31,7 +31,7 @@ pub(super) fn parse_named<T>(
 }
 
 /// Splits `text` at white space. Single and double quotes group words; there are no escapes.
-pub(super) fn split_words(text: &str) -> Result<Vec<String>, String> {
+pub(crate) fn split_words(text: &str) -> Result<Vec<String>, String> {
     let (mut words, mut word, mut open) = (Vec::new(), None::<String>, None);
     for character in text.chars() {
         match (open, character) {

@@ -6,20 +6,43 @@
 //!
 //! The inputs' thread holds the lock only to push. The sampler never waits for the lock: if it is taken,
 //! the rows go with the next tick. A full queue refuses the new row, and the inputs' thread counts that.
+//!
+//! The rows that a sender waits for share its [`RowReceipt`] until they are sealed.
 
+use crate::delivery::DeliveryProgress;
 use crate::sampler::{SectionRow, TickTime};
+use crate::sealer::FrameSealer;
 use std::collections::VecDeque;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use strobe_wire::ids::SchemaId;
+use strobe_wire::ids::{SchemaId, Seq};
 use strobe_wire::schema::Schema;
 
 /// A handle to the queue. Clones share the same queue.
 #[derive(Clone, Debug, Default)]
-pub struct RowOutbox(Arc<Mutex<OutboxQueue>>);
+pub struct RowOutbox {
+    queue: Arc<Mutex<OutboxQueue>>,
+    /// Shared by the rows that this handle appends.
+    receipt: Option<Arc<RowReceipt>>,
+}
+
+/// What became of a sender's rows. Read it once no row shares it: `Arc::get_mut` then orders the `Relaxed` stores.
+#[derive(Debug, Default)]
+pub(crate) struct RowReceipt {
+    last_seq: AtomicU64,
+    has_lost_row: AtomicBool,
+}
+
+#[derive(Debug)]
+struct QueuedRow {
+    row: InputRow,
+    receipt: Option<Arc<RowReceipt>>,
+}
 
 #[derive(Debug)]
 struct OutboxQueue {
-    rows: VecDeque<InputRow>,
+    rows: VecDeque<QueuedRow>,
     bytes: usize,
     bytes_max: usize,
 }
@@ -45,13 +68,20 @@ impl RowOutbox {
     /// capacity, so that its rows fit eventually whatever the other inputs bring.
     pub(crate) fn staging() -> Self {
         let queue = OutboxQueue { bytes_max: BYTES_MAX / 2, ..OutboxQueue::default() };
-        Self(Arc::new(Mutex::new(queue)))
+        Self { queue: Arc::new(Mutex::new(queue)), receipt: None }
+    }
+
+    /// Returns a handle to the same queue, whose appended rows report to `receipt`.
+    pub(crate) fn with_receipt(&self, receipt: &Arc<RowReceipt>) -> Self {
+        Self { queue: Arc::clone(&self.queue), receipt: Some(Arc::clone(receipt)) }
     }
 
     /// Moves all rows of `other` here, or drops them all. Returns whether they fit.
     pub(crate) fn append(&self, other: &Self) -> bool {
         // `other` is emptied first, so the two locks are never held together.
         let OutboxQueue { mut rows, bytes, .. } = std::mem::take(&mut *other.lock());
+        rows.iter_mut().for_each(|queued| queued.receipt.clone_from(&self.receipt));
+
         let mut queue = self.lock();
         let fits = queue.bytes + bytes <= queue.bytes_max;
         if fits {
@@ -67,34 +97,76 @@ impl RowOutbox {
         let fits = queue.bytes + row.bytes() <= queue.bytes_max;
         if fits {
             queue.bytes += row.bytes();
-            queue.rows.push_back(row);
+            queue.rows.push_back(QueuedRow { row, receipt: None });
         }
         fits
     }
 
     /// Passes a bounded number of the oldest rows to `sink`. Never blocks.
     pub fn drain(&self, mut sink: impl FnMut(TickTime, SectionRow<'_>)) {
-        for _ in 0..DRAIN_MAX {
-            let Ok(mut queue) = self.0.try_lock() else { return };
-            let Some(row) = queue.rows.pop_front() else { return };
-            queue.bytes -= row.bytes();
+        self.take(DRAIN_MAX).for_each(|QueuedRow { row, .. }| sink(row.at, row.section()));
+    }
 
-            // The inputs' thread should not have to wait while `sink` seals the row.
-            drop(queue);
-            let InputRow { at, schema, id, values, valid } = &row;
-            sink(*at, SectionRow { schema, id: *id, values, valid, scores: &[] });
-        }
+    /// Seals the rows of one tick. Never blocks.
+    pub(crate) fn seal(&self, sealer: &mut FrameSealer, delivery: &DeliveryProgress) {
+        self.take(DRAIN_MAX).for_each(|queued| queued.seal(sealer, delivery));
+    }
+
+    /// Like [`Self::seal`], but only as many as the ring can spare.
+    pub(crate) fn seal_between_ticks(&self, sealer: &mut FrameSealer, delivery: &DeliveryProgress) {
+        let spare = usize::try_from(sealer.spare_frames()).unwrap_or(usize::MAX);
+        self.take(spare.min(DRAIN_MAX)).for_each(|queued| queued.seal(sealer, delivery));
+    }
+
+    /// Locks once for each row, so that the inputs' thread does not wait while one is sealed.
+    fn take(&self, rows_max: usize) -> impl Iterator<Item = QueuedRow> {
+        let next = || {
+            let mut queue = self.queue.try_lock().ok()?;
+            let queued = queue.rows.pop_front()?;
+            queue.bytes -= queued.row.bytes();
+            Some(queued)
+        };
+        std::iter::from_fn(next).take(rows_max)
     }
 
     fn lock(&self) -> MutexGuard<'_, OutboxQueue> {
         // Nothing under the lock leaves the queue half-changed.
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl RowReceipt {
+    /// Returns the number of the last row's frame, or 0 if the rows were not sealed as frames.
+    pub(crate) fn last_seq(&self) -> Seq {
+        Seq(self.last_seq.load(Relaxed))
+    }
+
+    pub(crate) fn has_lost_row(&self) -> bool {
+        self.has_lost_row.load(Relaxed)
+    }
+}
+
+impl QueuedRow {
+    fn seal(self, sealer: &mut FrameSealer, delivery: &DeliveryProgress) {
+        let lost_before = sealer.lost();
+        sealer.row(self.row.at, &self.row.section());
+
+        if let Some(receipt) = self.receipt {
+            receipt.last_seq.store(sealer.seq().0, Relaxed);
+            receipt.has_lost_row.fetch_or(sealer.lost() != lost_before, Relaxed);
+            delivery.note_awaited(sealer.seq());
+        }
     }
 }
 
 impl InputRow {
+    fn section(&self) -> SectionRow<'_> {
+        let Self { schema, id, values, valid, .. } = self;
+        SectionRow { schema, id: *id, values, valid, scores: &[] }
+    }
+
     fn bytes(&self) -> usize {
-        size_of::<Self>() + self.values.len() * 8 + self.valid.len()
+        size_of::<QueuedRow>() + self.values.len() * 8 + self.valid.len()
     }
 }
 

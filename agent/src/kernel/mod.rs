@@ -10,6 +10,9 @@ pub(crate) mod field_positions;
 pub(crate) mod netlink;
 pub(crate) mod open_file;
 pub(crate) mod per_device_files;
+#[cfg(feature = "services")]
+#[expect(unsafe_code, reason = "nix has no wrappers for the descriptors of processes")]
+pub(crate) mod pidfd;
 pub(crate) mod process_files;
 pub(crate) mod read_pool;
 pub(crate) mod sock_diag;

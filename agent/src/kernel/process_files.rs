@@ -3,13 +3,20 @@
 use super::text::{DecimalDigits, lines, number, words};
 use nix::fcntl::{OFlag, openat};
 use nix::sys::stat::Mode;
+use rustix::fs::RawDir;
 use std::fs::File;
+use std::mem::MaybeUninit;
 use std::os::fd::AsFd;
+use std::os::unix::fs::FileExt;
 
 /// One `stat` file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct ProcessStat {
     pub(crate) state: u8,
+    pub(crate) parent: u64,
+    pub(crate) is_kernel_thread: bool,
+    /// Whether it has waited for a child, whose I/O the kernel then adds to its own.
+    has_reaped: bool,
     pub(crate) threads: u64,
     /// When it started, in ticks since boot. This tells apart processes that had the same pid.
     pub(crate) started: u64,
@@ -52,16 +59,68 @@ impl ProcessStat {
         let mut words = words(text.get(close + 1..)?);
         let state = *words.next()?.first()?;
 
-        // Fields 14 and 15 are user and system time; 20 are the threads, 22 the start, 24 the
-        // resident pages.
-        let user = words.nth(10).and_then(number)?;
+        // Field 4 is the parent, 9 the flags, and 11 the faults of children. 14 and 15 are user and system time, 20
+        // the threads, 22 the start, and 24 the resident pages.
+        let parent = words.next().and_then(number)?;
+        let is_kernel_thread = words.nth(4).and_then(number)? & KERNEL_THREAD_FLAG != 0;
+        let has_reaped = words.nth(1).and_then(number)? != 0;
+        let user = words.nth(2).and_then(number)?;
         let system = words.next().and_then(number)?;
         let threads = words.nth(4).and_then(number)?;
         let started = words.nth(1).and_then(number)?;
         let pages = words.nth(1).and_then(number)?;
         let ticks = user.checked_add(system)?;
-        Some(Self { state, threads, started, ticks, pages, name })
+        Some(Self {
+            state,
+            parent,
+            is_kernel_thread,
+            has_reaped,
+            threads,
+            started,
+            ticks,
+            pages,
+            name,
+        })
     }
+
+    /// Returns whether only its exit status is left. A first thread that has ended alone has the same state.
+    #[cfg(feature = "services")]
+    pub(crate) fn has_ended(&self) -> bool {
+        matches!(self.state, b'Z' | b'X') && self.threads <= 1
+    }
+}
+
+pub(crate) fn read_stat(file: &File, text: &mut [u8]) -> Option<ProcessStat> {
+    let length = file.read_at(text.get_mut(..STAT_BYTES)?, 0).ok()?;
+    ProcessStat::parse(text.get(..length)?)
+}
+
+/// Returns the disk I/O of a process without that of its children. For another user's, it needs `CAP_SYS_PTRACE`.
+///
+/// Once it has waited for a child, its threads are added up instead, so the result falls when one of them ends.
+pub(crate) fn read_own_io(
+    procfs: &File,
+    pid: u64,
+    stat: &ProcessStat,
+    text: &mut [u8],
+) -> Option<[u64; 2]> {
+    let mut read = |parent: &File, id: u64| {
+        let length =
+            open_process_file(parent, id, b"io")?.read_at(text.get_mut(..STAT_BYTES)?, 0).ok()?;
+        parse_io(text.get(..length)?)
+    };
+    if !stat.has_reaped || stat.threads > SUMMED_THREADS_MAX {
+        return read(procfs, pid);
+    }
+
+    let tasks = open_process_file(procfs, pid, b"task")?;
+    let mut buffer = [MaybeUninit::uninit(); 1024];
+    let mut threads = RawDir::new(&tasks, &mut buffer);
+    let ids = std::iter::from_fn(|| Some(number(threads.next()?.ok()?.file_name().to_bytes())));
+    let each = ids.flatten().filter_map(|id| read(&tasks, id));
+    each.reduce(|[read, written], [more_read, more_written]| {
+        [read.saturating_add(more_read), written.saturating_add(more_written)]
+    })
 }
 
 /// Returns the bytes that a process has read from disks and written to them, without cancelled writes.
@@ -95,6 +154,13 @@ pub(crate) fn page_bytes() -> u64 {
     found.ok().flatten().and_then(|bytes| u64::try_from(bytes).ok()).unwrap_or(4096)
 }
 
+/// `PF_KTHREAD`.
+const KERNEL_THREAD_FLAG: u64 = 0x0020_0000;
+/// 52 numbers and a name.
+const STAT_BYTES: usize = 1024;
+/// Each costs a file. Programs with more are servers, whose children do little.
+const SUMMED_THREADS_MAX: u64 = 64;
+
 #[cfg(test)]
 #[expect(clippy::indexing_slicing, reason = "a test may panic")]
 mod tests {
@@ -115,6 +181,26 @@ mod tests {
         for end in 0..io.len() - 4 {
             assert_eq!(parse_io(&io[..end]), None, "{end}");
         }
+    }
+
+    #[test]
+    fn a_shell_is_not_charged_with_the_writes_of_its_children() {
+        let dir = tempfile::tempdir_in(env!("CARGO_MANIFEST_DIR")).unwrap();
+        let mut shell = std::process::Command::new("sh")
+            .args(["-c", "head -c 4000000 /dev/zero > file; echo; read _"])
+            .current_dir(&dir)
+            .stdin(std::process::Stdio::piped())
+            .stdout(std::process::Stdio::piped())
+            .spawn()
+            .unwrap();
+        std::io::Read::read_exact(shell.stdout.as_mut().unwrap(), &mut [0]).unwrap();
+
+        let (procfs, pid) = (File::open("/proc").unwrap(), u64::from(shell.id()));
+        let text = &mut [0; STAT_BYTES];
+        let stat = read_stat(&open_process_file(&procfs, pid, b"stat").unwrap(), text).unwrap();
+        let [_, written] = read_own_io(&procfs, pid, &stat, text).unwrap();
+        assert!(written < 1_000_000, "{written}");
+        shell.wait().unwrap();
     }
 
     #[test]

@@ -34,8 +34,10 @@ pub(crate) enum StatfsResult {
     Pending,
     /// The call's result.
     Space(FilesystemSpace),
-    /// The call failed.
+    /// The call failed, as it does on a mount that the agent may not read.
     Failed,
+    /// The call failed because the mount has lost its server.
+    Disconnected,
     /// The call has not returned in time.
     Hung,
 }
@@ -302,7 +304,13 @@ fn run_worker(shared: &StatfsShared, call: fn(&Path) -> Result<FilesystemSpace, 
 
             // A mount is trusted again once a call on it returns in time.
             job.hung_before = job.answer == StatfsResult::Hung;
-            job.answer = result.map_or(StatfsResult::Failed, StatfsResult::Space);
+            job.answer = match result {
+                Ok(space) => StatfsResult::Space(space),
+                Err(
+                    libc::ESTALE | libc::ENOTCONN | libc::EHOSTDOWN | libc::ETIMEDOUT | libc::EIO,
+                ) => StatfsResult::Disconnected,
+                Err(_) => StatfsResult::Failed,
+            };
         }
         shared.answered.notify_all();
     }
@@ -344,7 +352,7 @@ mod tests {
             }
         }
         if path.starts_with("/bad") {
-            Err(5)
+            Err(libc::EACCES)
         } else {
             Ok(FilesystemSpace { files: 7, ..FilesystemSpace::default() })
         }

@@ -34,8 +34,9 @@ impl RecordBatch {
         placed: &PlacedEntry<'_>,
     ) {
         let runs = &self.batch.runs;
-        let open =
-            self.last_runs.get(&source).copied().filter(|&run| runs[run].end() == placed.start);
+        let continues =
+            |&run: &usize| runs[run].end() == placed.start && runs[run].labels == labels;
+        let open = self.last_runs.get(&source).copied().filter(continues);
         let run = open.unwrap_or_else(|| {
             let unit = PositionUnit::Records;
             let entries = EntryBuffer::default();

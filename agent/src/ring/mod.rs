@@ -173,6 +173,12 @@ impl RingWriter {
         self.memory.ledger.occupied()
     }
 
+    /// Returns the number of slots.
+    #[cfg(feature = "inputs")]
+    pub(crate) fn slots(&self) -> u64 {
+        self.memory.slots.load(Relaxed)
+    }
+
     /// Grows the ring, as far as it may, until it has `slots`.
     pub(crate) fn grow_to(&self, slots: u64) {
         if self.memory.slots.load(Relaxed) < slots {

@@ -12,6 +12,7 @@ use super::error::{AgentError, io_error};
 use super::stop::StopHandle;
 use super::threads::spawn;
 use crate::clock;
+use crate::delivery::DeliveryProgress;
 use crate::inputs::context::{
     EXEC, INDEX_MASK, InputContext, InputCounts, REMOTE_WRITE, SCRAPE, SOCKET, STATSD, STOP, WAKER,
 };
@@ -75,7 +76,7 @@ pub(crate) fn read_inputs(
     inputs: &InputsConfig,
     stop: &StopHandle,
 ) -> Result<InputThread, AgentError> {
-    let reading = start(inputs, None, &Arc::new(SchemaTableState::new()), stop)?;
+    let reading = start(inputs, None, &Arc::new(SchemaTableState::new()), &Arc::default(), stop)?;
     reading.ok_or(AgentError::NoInput)
 }
 
@@ -84,14 +85,15 @@ pub(super) fn start(
     inputs: &InputsConfig,
     host: Option<String>,
     schemas: &Arc<SchemaTableState>,
+    delivery: &Arc<DeliveryProgress>,
     stop: &StopHandle,
 ) -> Result<Option<InputThread>, AgentError> {
     if inputs.is_empty() {
         return Ok(None);
     }
 
-    let outbox = RowOutbox::default();
-    let mut all = InputLoop::new(inputs, host, schemas, outbox.clone(), stop)?;
+    let mut all = InputLoop::new(inputs, host, schemas, delivery, stop)?;
+    let outbox = all.outbox.clone();
     let stop = stop.clone();
     // However the loop ends, no command is left running.
     let thread = spawn("strobe-inputs", move || {
@@ -108,7 +110,7 @@ impl InputLoop {
         inputs: &InputsConfig,
         host: Option<String>,
         schemas: &Arc<SchemaTableState>,
-        outbox: RowOutbox,
+        delivery: &Arc<DeliveryProgress>,
         stop: &StopHandle,
     ) -> Result<Self, AgentError> {
         let poll = Poll::new().map_err(io_error("create a poller"))?;
@@ -132,12 +134,12 @@ impl InputLoop {
         Ok(Self {
             poll,
             waker: Arc::new(waker),
-            outbox,
+            outbox: RowOutbox::default(),
             buffer: vec![0; BUFFER_BYTES],
             scrapes: ScrapeRunner::new(inputs, &budget, schemas, now_ns),
             commands: CommandRunner::new(inputs, &budget, schemas, now_ns),
             statsd: StatsdServer::new(inputs, &budget, schemas, now_ns),
-            remote_write: RemoteWriteServer::new(inputs, &budget, schemas),
+            remote_write: RemoteWriteServer::new(inputs, &budget, schemas, delivery),
             socket: SocketServer::new(inputs, &budget, schemas),
             counters: own,
             reported_ns: now_ns,

@@ -15,6 +15,7 @@ use super::question_workers::{FinishedAnswer, QuestionWorkers};
 use super::reload::Reloader;
 use crate::clock;
 use crate::config::AgentConfig;
+use crate::delivery::DeliveryProgress;
 #[cfg(feature = "logs")]
 use crate::logs::{LogCollector, LogRoute};
 use crate::recorder::BurstTrigger;
@@ -24,7 +25,7 @@ use crate::remote_config::{ConfigAction, RemoteConfig};
 use crate::ring::RingReader;
 use crate::sampler::TickTime;
 use crate::schemas::SchemaTableState;
-use crate::spool::{ClockReading, Spool, SpoolConfig, SpoolCounters};
+use crate::spool::{ClockReading, Spool, SpoolConfig, SpoolCounters, UnsavedFrames};
 use crate::state::{StateDirectory, StateError};
 use crate::uplink::{BrokerQuestion, RenewedCertificate, Uplink, UplinkConfig, UplinkStatus};
 use mio::{Interest, Registry, Waker};
@@ -33,6 +34,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use strobe_wire::back_off::BackOff;
 use strobe_wire::enrol::{EnrolError, EnrolmentClient};
+use strobe_wire::ids::Seq;
 use strobe_wire::link::{
     DistrustReason, LinkError, LinkEvent, LinkSocket, QuicLink, SocketProgress,
 };
@@ -78,6 +80,7 @@ pub(super) struct NetworkParts {
     pub(super) table: Arc<SchemaTableState>,
     pub(super) spool: Option<SpoolConfig>,
     pub(super) spool_counters: Arc<SpoolCounters>,
+    pub(super) delivery: Arc<DeliveryProgress>,
     pub(super) status: Arc<Mutex<UplinkStatus>>,
     /// Fired when the broker asks for a burst.
     pub(super) trigger: BurstTrigger,
@@ -187,6 +190,10 @@ impl NetworkDriver {
         now: Instant,
         task: &mut NetworkTask,
     ) -> Result<Option<NetworkTask>, AgentError> {
+        if let NetworkTask::Send(uplink) = task {
+            uplink.set_awaited(self.parts.delivery.is_awaited());
+        }
+
         // This comes first because the sampler fills the ring during enrolment too.
         self.spill(now, task);
         self.note_clocks();
@@ -247,7 +254,27 @@ impl NetworkDriver {
                 log::warn!("{why}");
             }
         }
+        self.note_delivery(now, uplink);
         Ok(None)
+    }
+
+    /// Publishes which frames are safe. During an outage, it also notes the others for the next run.
+    fn note_delivery(&mut self, now: Instant, uplink: &Uplink) {
+        let delivery = &self.parts.delivery;
+
+        // The spool has the oldest frames, so no later one counts while some of them are only in its memory.
+        if self.spool.as_ref().is_none_or(Spool::is_synced) {
+            let spooled = self.spool.as_ref().and_then(Spool::boot_range);
+            delivery.note_safe(Seq(spooled.map_or(0, |range| *range.end())));
+            delivery.note_safe(uplink.acknowledged());
+        }
+
+        let Some(spool) = &mut self.spool else { return };
+        spool.note_unsaved(uplink.outage(now).map(|waited| {
+            let now = TickTime { wall_ns: clock::wall_ns(), boottime_ns: clock::boottime_ns() };
+            let since_ns = now.wall_ns.saturating_sub(clock::ns(waited));
+            UnsavedFrames { safe: delivery.safe(), sealed: delivery.sealed(), since_ns, now }
+        }));
     }
 
     /// Has logs follow the metric session.

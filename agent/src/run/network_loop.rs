@@ -295,7 +295,8 @@ impl NetworkTurns {
 
     /// Takes a turn on the sampler's thread. Returns false if the network's thread has to take over.
     fn sampler_turn(&mut self, now: Instant) -> bool {
-        if self.mode != NetworkMode::Quiet {
+        // A sender that waits must not wait for a later tick as well.
+        if self.mode != NetworkMode::Quiet || self.network.parts.delivery.is_awaited() {
             return false;
         }
 
@@ -398,6 +399,7 @@ impl NetworkTurns {
         often
             && calm
             && !proving
+            && !self.network.parts.delivery.is_awaited()
             && self.drain_until.is_none()
             && self.progress == SocketProgress::Idle
     }

@@ -8,6 +8,7 @@ use super::schedule::{TickSchedule, WakeReason, start_timer, wait_for_tick};
 use super::shutdown_notice::ShutdownNotice;
 use super::stop::StopHandle;
 use crate::clock;
+use crate::delivery::DeliveryProgress;
 #[cfg(feature = "inputs")]
 use crate::inputs::RowOutbox;
 #[cfg(feature = "logs")]
@@ -30,11 +31,14 @@ pub(super) struct SamplerLoop {
     pub(super) spool: SpoolSection,
     pub(super) reload_slot: Arc<ReloadSlot>,
     pub(super) shutdown: ShutdownNotice,
+    pub(super) delivery: Arc<DeliveryProgress>,
     /// Rows of other inputs, if there are any.
     #[cfg(feature = "inputs")]
     pub(super) inputs: Option<RowOutbox>,
     #[cfg(feature = "logs")]
     pub(super) logs: Option<LogSection>,
+    #[cfg(feature = "services")]
+    pub(super) services: Option<RowOutbox>,
 }
 
 /// Ticks once immediately and then on the schedule, until the agent is stopped.
@@ -53,7 +57,6 @@ pub(super) fn run_sampler(
     raise_priority(ChildPriority::Inherited);
     let mut plan = start_timer(&stop.0.timer, schedule)?;
 
-    let tick = || TickTime { wall_ns: clock::wall_ns(), boottime_ns: clock::boottime_ns() };
     sealer.event(tick(), "start", concat!("strobe-agent ", env!("CARGO_PKG_VERSION")));
     if let Some(host) = parts.cloned_from {
         sealer.event(tick(), "cloned", &format!("the disk is a copy of host {host}'s"));
@@ -79,15 +82,33 @@ pub(super) fn run_sampler(
         }
         #[cfg(feature = "inputs")]
         if let Some(inputs) = &parts.inputs {
-            inputs.drain(|at, row| sealer.row(at, &row));
+            inputs.seal(&mut sealer, &parts.delivery);
+        }
+        #[cfg(feature = "services")]
+        if let Some(services) = &parts.services {
+            services.drain(|at, row| sealer.row(at, &row));
         }
         if let Some(shipper) = &mut shipper {
             shipper.tick(now, &mut sealer);
         }
 
         reload_slot.ticked();
-        sampler_handle.ticked(Instant::now());
-        if wait_for_tick(&mut plan, stop)? == WakeReason::Stopped {
+
+        let reason = loop {
+            parts.delivery.note_sealed(sealer.seq());
+            sampler_handle.ticked(Instant::now());
+            match wait_for_tick(&mut plan, stop, parts.delivery.rows_event.as_ref())? {
+                WakeReason::Rows => {
+                    sealer.begin(tick());
+                    #[cfg(feature = "inputs")]
+                    if let Some(inputs) = &parts.inputs {
+                        inputs.seal_between_ticks(&mut sealer, &parts.delivery);
+                    }
+                }
+                reason => break reason,
+            }
+        };
+        if reason == WakeReason::Stopped {
             let is_shutdown = parts.shutdown.at_stop(tick(), &mut sealer);
             let why =
                 if is_shutdown { "the system was shut down" } else { "the agent was stopped" };
@@ -109,4 +130,8 @@ pub(super) fn run_sampler(
             sealer.event(tick(), "configured", "applied a new configuration");
         }
     }
+}
+
+fn tick() -> TickTime {
+    TickTime { wall_ns: clock::wall_ns(), boottime_ns: clock::boottime_ns() }
 }

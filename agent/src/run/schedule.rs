@@ -9,8 +9,11 @@ use super::stop::StopHandle;
 use crate::clock::{self, until_multiple_ns};
 use crate::sampler::TickTime;
 use nix::errno::Errno;
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use nix::sys::eventfd::EventFd;
 use nix::sys::time::TimeSpec;
 use nix::sys::timerfd::{Expiration, TimerFd, TimerSetTimeFlags};
+use std::os::fd::AsFd;
 use std::time::Duration;
 
 /// Ticks belong at each multiple of `every` on the wall clock, offset by `after`.
@@ -32,6 +35,8 @@ pub(super) struct TickPlan {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum WakeReason {
     Due,
+    /// A sender waits for its rows.
+    Rows,
     Stopped,
 }
 
@@ -43,13 +48,28 @@ pub(super) fn start_timer(timer: &TimerFd, schedule: TickSchedule) -> Result<Tic
     Ok(plan)
 }
 
-/// Waits for the next tick. That is one system call, unless the wall clock has been set.
+/// Waits for the next tick, or for `rows_event`. Without that it is one system call, unless the wall clock has been set.
 pub(super) fn wait_for_tick(
     plan: &mut TickPlan,
     stop: &StopHandle,
+    rows_event: Option<&EventFd>,
 ) -> Result<WakeReason, AgentError> {
     let timer = &stop.0.timer;
     while !stop.is_stopped() {
+        if let Some(event) = rows_event {
+            let mut watched =
+                [timer.as_fd(), event.as_fd()].map(|fd| PollFd::new(fd, PollFlags::POLLIN));
+            match poll(&mut watched, PollTimeout::NONE) {
+                Ok(_) if watched[0].any() == Some(true) => {}
+                Ok(_) => {
+                    event.read().map_err(io_error("read an eventfd"))?;
+                    return Ok(WakeReason::Rows);
+                }
+                Err(Errno::EINTR) => continue,
+                Err(error) => return Err(io_error("wait for the timer")(error)),
+            }
+        }
+
         let mut expirations = [0; 8];
         match nix::unistd::read(timer, &mut expirations) {
             // A stop fires the same timer as a tick does.
@@ -127,7 +147,7 @@ const CORRECTION_NS_MAX: i64 = 20_000_000;
 mod tests {
     use super::*;
     use proptest::prelude::*;
-    use std::os::fd::{AsFd, AsRawFd};
+    use std::os::fd::AsRawFd;
 
     const MS: i64 = 1_000_000;
     const SCHEDULE: TickSchedule =

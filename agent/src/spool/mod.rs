@@ -35,12 +35,14 @@ mod lost;
 mod record;
 mod repair;
 mod thinning;
+mod unsaved;
 
 pub(crate) use clocks::ClockReading;
 pub use config::SpoolConfig;
 pub(crate) use counters::SpoolSection;
 pub use counters::{SpoolCounters, SpoolStats};
 pub use item::{SpoolMark, SpooledItem};
+pub(crate) use unsaved::UnsavedFrames;
 
 use crate::ring::RingReader;
 use crate::schemas::SchemaTableState;
@@ -55,6 +57,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use strobe_wire::frame::{self, FrameHeader};
 use strobe_wire::ids::{BootId, HostId, SchemaId};
+use unsaved::UnsavedNote;
 
 /// Frames that wait on the disk, and in memory, until a broker takes them.
 #[derive(Debug)]
@@ -79,6 +82,7 @@ pub struct Spool {
     is_closing: bool,
     complaint: Option<String>,
     clocks: RunClocks,
+    unsaved: UnsavedNote,
     counters: Arc<SpoolCounters>,
 }
 
@@ -115,6 +119,7 @@ impl Spool {
     ) -> Self {
         let mut spool = Self {
             clocks: RunClocks::load(&config.dir),
+            unsaved: UnsavedNote::beside(&config.dir),
             config,
             host,
             boot,
@@ -139,6 +144,16 @@ impl Spool {
                 Err(why) => log::error!("cannot read the spool: {why}"),
             }
         }
+
+        if let Some(lost) = spool.unsaved.take_lost() {
+            let frames = lost.last - lost.first + 1;
+            log::warn!("the last run was killed during an outage, and has lost {frames} frames");
+            spool.counters.lost(frames);
+            spool.memory_losses.add(lost);
+
+            // This run may be killed as soon. If the disk fails, the report waits in memory for the next flush.
+            drop(spool.write());
+        }
         spool.update_gauges();
         spool
     }
@@ -156,6 +171,19 @@ impl Spool {
     #[must_use]
     pub fn boot_range(&self) -> Option<RangeInclusive<u64>> {
         self.boot_range.map(|(first, last)| first..=last)
+    }
+
+    /// Returns whether all of its frames would outlast the agent.
+    pub(crate) fn is_synced(&self) -> bool {
+        self.memory.is_empty()
+    }
+
+    /// Notes the frames that the next run has to report if this one is killed. `None` means that there is no outage.
+    pub(crate) fn note_unsaved(&mut self, frames: Option<UnsavedFrames>) {
+        match frames {
+            Some(frames) => self.unsaved.write(self.boot, frames),
+            None => self.unsaved.clear(),
+        }
     }
 
     /// Notes how the host's clocks stand. Call it before [`Self::next`], and after frames may have gone to the disk.
@@ -265,7 +293,9 @@ impl Spool {
         {
             log::warn!("cannot record how much of the spool was acknowledged: {why}");
         }
-        if !self.memory.is_empty() {
+        if self.is_synced() {
+            self.unsaved.clear();
+        } else {
             log::error!(
                 "{} frames were lost at shutdown: they could not be written to disk",
                 self.memory.len()

@@ -56,6 +56,11 @@ impl Uplink {
         self.batches.is_stopping = true;
     }
 
+    /// Has frames sent or spooled at once, for as long as somebody waits for them.
+    pub(crate) fn set_awaited(&mut self, is_awaited: bool) {
+        self.is_awaited = is_awaited;
+    }
+
     /// Begins the batches of a session, if they are wanted.
     pub(super) fn begin_batches(&mut self, now: Instant) {
         if self.batches.interval.is_none() {
@@ -72,7 +77,7 @@ impl Uplink {
         ring: &mut RingReader,
         table: &SchemaTableState,
     ) {
-        let mut is_urgent = self.batches.is_stopping;
+        let mut is_urgent = self.batches.is_stopping || self.is_awaited;
         ring.settle();
         self.hold_unread(ring, table);
 

@@ -3,6 +3,7 @@
 use super::status::UplinkStatus;
 use super::{UnackedFrame, Uplink, UplinkState};
 use std::time::{Duration, Instant};
+use strobe_wire::ids::Seq;
 use strobe_wire::link::{ConnId, QuicLink};
 
 impl Uplink {
@@ -46,6 +47,22 @@ impl Uplink {
             && self.fleet.is_quiet()
     }
 
+    /// Returns for how long frames have waited for a broker, if that looks like an outage.
+    pub(crate) fn outage(&self, now: Instant) -> Option<Duration> {
+        let since = match self.state {
+            UplinkState::Connecting { since, .. } => Some(since),
+            _ => self.awaited().map(|reply| reply.since),
+        };
+        let waited = since.map_or(Duration::ZERO, |since| now.saturating_duration_since(since));
+        let has_failed = self.back_off.failures() > 0 && self.session().is_none();
+        (has_failed || waited >= OUTAGE_AFTER).then_some(waited)
+    }
+
+    /// Returns the last frame that a broker has acknowledged.
+    pub(crate) fn acknowledged(&self) -> Seq {
+        Seq(self.status.acknowledged_seq)
+    }
+
     /// Returns whether a packet was lost since the last call.
     pub(crate) fn has_lost(&mut self, link: &mut QuicLink) -> bool {
         let traffic = self.conn().and_then(|conn| Some((conn, link.traffic(conn)?.lost)));
@@ -66,3 +83,6 @@ impl Uplink {
         matches!(self.state, UplinkState::Streaming { .. }) && self.unacknowledged.is_empty()
     }
 }
+
+/// A broker that is well answers sooner, so its agents write nothing to their disks.
+const OUTAGE_AFTER: Duration = Duration::from_secs(2);

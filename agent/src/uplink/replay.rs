@@ -8,10 +8,11 @@
 
 use super::sent_schemas::mark_schema_sent;
 use crate::schemas::SchemaTableState;
-use crate::spool::{Spool, SpoolMark, SpooledItem};
+use crate::spool::{self, Spool, SpoolMark, SpooledItem};
 use bytes::Bytes;
 use std::collections::{HashSet, VecDeque};
 use std::time::{Duration, Instant};
+use strobe_wire::frame;
 use strobe_wire::ids::{BootId, SchemaId};
 use strobe_wire::link::{ConnId, QuicLink, ReceiveProgress, StreamId};
 use strobe_wire::message::{ControlMessage, FrameWriter, IncomingMessage, MessageReader, encode};
@@ -31,13 +32,14 @@ pub(super) struct SpoolReplay {
     /// When to try again after the broker has ended the stream.
     paused: Option<Instant>,
     failures: u32,
+    /// The rows without a schema that the uplink has not counted yet.
+    pub(super) unsendable: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct ReplayedFrame {
     mark: SpoolMark,
-    /// `None` for a row whose schema is lost. It is not sent, and the broker reports it as missing.
-    bytes: Option<usize>,
+    bytes: usize,
 }
 
 impl SpoolReplay {
@@ -97,19 +99,13 @@ impl SpoolReplay {
             let covers = |sent: &ReplayedFrame| sent.mark.boot == boot && sent.mark.seq <= seq;
             let Some(last) = self.sent.iter().rposition(covers) else { continue };
             for sent in self.sent.drain(..=last) {
-                self.sent_bytes = self.sent_bytes.saturating_sub(sent.bytes.unwrap_or(0));
+                self.sent_bytes = self.sent_bytes.saturating_sub(sent.bytes);
                 spool.release(sent.mark);
             }
             if boot == boot_here {
                 through = through.max(seq);
             }
             self.failures = 0;
-        }
-
-        // A frame that was never sent gets no acknowledgement of its own.
-        while let Some(ReplayedFrame { mark, bytes: None }) = self.sent.front().copied() {
-            self.sent.pop_front();
-            spool.release(mark);
         }
         through
     }
@@ -173,7 +169,7 @@ impl SpoolReplay {
         // The bound ties the pace to the broker's acknowledgements, and limits what is held in memory.
         while self.sent_bytes < IN_FLIGHT_BYTES_MAX {
             let Some(next) = spool.next() else { return };
-            let (schema, bytes, mark) = match next {
+            let (schema, mut bytes, mark) = match next {
                 SpooledItem::Schema(id, message) => {
                     // Every file has two copies of its schemas, and the broker needs only one.
                     if mark_schema_sent(&mut self.schemas, id) {
@@ -188,14 +184,14 @@ impl SpoolReplay {
                 && !self.schemas.contains(&id)
             {
                 // The row is in memory, or the schema's record before it on disk is damaged.
-                match spool.schema(id).or_else(|| table.message(id)) {
-                    Some(message) => self.chunks.push_back(message),
-                    None => {
-                        self.sent.push_back(ReplayedFrame { mark, bytes: None });
-                        continue;
-                    }
+                if let Some(message) = spool.schema(id).or_else(|| table.message(id)) {
+                    self.chunks.push_back(message);
+                    mark_schema_sent(&mut self.schemas, id);
+                } else if let Ok(row) = frame::open(&bytes) {
+                    // A loss frame takes its place, so that the gap has a reason.
+                    self.unsendable += 1;
+                    bytes = spool::no_schema(&row.header);
                 }
-                mark_schema_sent(&mut self.schemas, id);
             }
 
             let mut message = Vec::new();
@@ -203,7 +199,7 @@ impl SpoolReplay {
 
             // The broker holds a frame whole until it is stored, however short its delta was.
             let charged_bytes = message.len().max(bytes.len() / EXPANSION_MAX);
-            self.sent.push_back(ReplayedFrame { mark, bytes: Some(charged_bytes) });
+            self.sent.push_back(ReplayedFrame { mark, bytes: charged_bytes });
             self.sent_bytes += charged_bytes;
             self.chunks.push_back(message.into());
         }

@@ -20,15 +20,17 @@ impl Uplink {
         spool: &mut Spool,
         table: &SchemaTableState,
     ) {
+        // A broker that has crashed is noticed only after a while, which counts towards the delay.
         if matches!(self.state, UplinkState::Streaming { .. }) {
-            self.spool_due = None;
+            self.spool_due = self.awaited().map(|reply| reply.since + FIRST_SPOOL_DELAY);
         }
 
         match self.conn().filter(|_| !matches!(self.state, UplinkState::Connecting { .. })) {
             None => {
                 self.spool_held(spool);
                 // What is only in the ring is lost if the agent is killed.
-                if now >= *self.spool_due.get_or_insert(now + FIRST_SPOOL_DELAY) {
+                let is_due = now >= *self.spool_due.get_or_insert(now + FIRST_SPOOL_DELAY);
+                if is_due || self.is_awaited {
                     self.spool_due = Some(now + SPOOL_INTERVAL);
                     spool.keep(ring, table, ring.slots());
                     spool.flush(now);
@@ -113,6 +115,7 @@ impl Uplink {
         let through = self.replay.release(spool, BootId(self.hello.boot));
         self.status.acknowledged_seq = self.status.acknowledged_seq.max(through);
         self.replay.send(now, link, conn, spool, table);
+        self.status.unsendable += std::mem::take(&mut self.replay.unsendable);
     }
 }
 

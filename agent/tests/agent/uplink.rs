@@ -338,8 +338,9 @@ fn after_churn(name: &str, count: usize, turns: usize) -> (usize, u64, usize) {
     links(0);
     let mut broker = Broker::new();
     let token = broker.token;
-    // So large that it is the schemas and not the ring that run out.
-    let more = [format!("--procfs={}", tree.display()), "--ring-slots=4096".to_owned()];
+    // So large that it is the schemas and not the ring that run out. A spool would save the schemas in time.
+    let procfs = format!("--procfs={}", tree.display());
+    let more = [procfs, "--ring-slots=4096".to_owned(), "--spool-size=0".to_owned()];
     let agent = Agent::start(&config_with(&dir, broker.addr(), Some(&token), &more)).unwrap();
     broker.serve(|broker| 40 < broker.through());
     let told = broker.through();
@@ -352,7 +353,7 @@ fn after_churn(name: &str, count: usize, turns: usize) -> (usize, u64, usize) {
     }
     (broker.socket, broker.link, broker.poll) = open(&broker.identity, addr);
     broker.conversations.clear();
-    broker.serve(|broker| told + 300 < broker.through() && !dir.join("spool").exists());
+    broker.serve(|broker| told + 300 < broker.through());
     let sets = broker.sections.values().filter(|section| *section == "net").count();
     let unsendable = agent.status().unsendable;
     let stopping = std::thread::spawn(|| agent.stop());

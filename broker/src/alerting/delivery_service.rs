@@ -1,5 +1,6 @@
-//! Sends one notification, with its links, its log lines and its chart.
+//! Sends one notification, with its links, its log lines, the likely causes of its alerts, and its chart.
 
+use super::causes::{CauseFinder, CauseRequest};
 use super::document_service::DocumentService;
 use super::links::LinkSigner;
 use super::log_excerpts::{EXCERPT_TIMEOUT_MS, line_owners, with_lines};
@@ -10,7 +11,7 @@ use crate::cluster::run::PlaneHandle;
 use crate::http::json;
 use crate::logs::query_service::LogQueryService;
 use crate::metrics::query_service::QueryService;
-use crate::system::clock::wall_ms;
+use crate::system::clock::{monotonic, wall_ms};
 use std::sync::{Arc, Mutex};
 use strobe_logql::{Direction, LabelEncoding, LogEngine, RangeQuery};
 use strobe_promql::{CallerHandle, SeriesOwners};
@@ -31,6 +32,7 @@ pub(crate) struct DeliveryService {
     pub(super) log_queries: LogQueryService,
     pub(super) auth: Arc<AuthService>,
     pub(super) plane: Arc<PlaneHandle>,
+    pub(super) causes: CauseFinder,
     /// Held while a chart is queried: a storm of mails must not take the memory of as many queries.
     pub(super) charting: Mutex<()>,
 }
@@ -57,6 +59,7 @@ impl DeliveryService {
         notification: &Notification,
         choice: LinkChoice<'_>,
     ) -> DeliveryOutcome {
+        let began_at = monotonic();
         let channels = &config.channels;
         let external_url = &self.documents.current().settings.external_url;
         let quoting = match choice {
@@ -70,7 +73,17 @@ impl DeliveryService {
                 let rules = rule_set.groups().flat_map(|group| &group.rules);
                 let authors = AnnotationAuthors::of_rules(notification, rules, &rule_set.settings);
                 let links = LinkSigner::new(&self.link_key()).links(external_url, notification);
-                (links, context.clone(), authors)
+                let mut context = context.clone();
+                if context.has_new_alerts() {
+                    context.causes = self.causes.find(&CauseRequest {
+                        notification,
+                        rule_set,
+                        accounts: &self.auth.directory(),
+                        lines_max: self.documents.current().settings.log_lines,
+                        began_at,
+                    });
+                }
+                (links, context, authors)
             }
             LinkChoice::Without => {
                 let context = config.context_of(notification);

@@ -131,7 +131,7 @@ pub(super) fn line_owners(group: &RuleGroup, accounts: &AccountDirectory) -> Ser
 
 /// Returns the streams that may be read by every account whose scope selects the alert by one of its labels. Returns
 /// `None` if that takes more matchers than a scope can have.
-fn audience_scope(accounts: &AccountDirectory, alert: &LabelSet) -> Option<LabelScope> {
+pub(super) fn audience_scope(accounts: &AccountDirectory, alert: &LabelSet) -> Option<LabelScope> {
     let all = accounts.all(AccountKind::User).chain(accounts.all(AccountKind::Key));
     let readers = all.filter(|it| it.record.role != AccountRole::Writer && !it.record.is_disabled);
     let has_label = |matcher: &LabelMatcher| !alert.value(&matcher.name).is_empty();

@@ -12,6 +12,8 @@
 
 mod alert_scope;
 pub(crate) mod alert_service;
+mod blind_rules;
+mod causes;
 pub(crate) mod configuration;
 pub(crate) mod coordinator;
 pub(crate) mod delivery_service;

@@ -1,6 +1,8 @@
 //! Builds this feature's services, and gives each the parts that it needs.
 
 use super::alert_service::AlertService;
+use super::blind_rules::BlindRuleCache;
+use super::causes::CauseFinder;
 use super::delivery_service::DeliveryService;
 use super::document_service::DocumentService;
 use super::documents::ReloadScope;
@@ -21,6 +23,7 @@ use crate::scraping::ScrapeService;
 use crate::system::clock::{monotonic, wall_ms};
 use crate::system::threads::WakeSignal;
 use std::sync::{Arc, Condvar, Mutex};
+use strobe_log_store::LogStore;
 
 /// What this feature's routes and threads work with.
 #[derive(Debug)]
@@ -31,6 +34,7 @@ pub(crate) struct AlertingServices {
     pub(crate) alerts: Arc<AlertService>,
     pub(crate) rules: Arc<RuleService>,
     pub(crate) started_ms: i64,
+    pub(super) blind_rules: BlindRuleCache,
 
     // From other features.
     pub(super) audit: Arc<AuditService>,
@@ -39,6 +43,7 @@ pub(crate) struct AlertingServices {
     pub(super) scraping: Arc<ScrapeService>,
     pub(super) queries: Arc<QueryService>,
     pub(super) log_queries: LogQueryService,
+    pub(super) log_store: LogStore,
     pub(super) writes: Arc<WriteService>,
 }
 
@@ -76,6 +81,7 @@ impl AlertingServices {
             log_queries: logs.queries.clone(),
             auth: access.auth.clone(),
             plane: plane.clone(),
+            causes: CauseFinder::new(queries.clone(), logs.queries.clone()),
             charting: Mutex::default(),
         });
         let alerts = Arc::new(AlertService {
@@ -99,11 +105,13 @@ impl AlertingServices {
             alerts,
             rules,
             started_ms,
+            blind_rules: BlindRuleCache::default(),
             audit,
             dashboards,
             scraping: scraping.clone(),
             queries,
             log_queries: logs.queries.clone(),
+            log_store: parts.logs.clone(),
             writes,
         }
     }

@@ -94,7 +94,7 @@ impl Services {
         let storage = StorageServices::new(config, store, &parts.logs, registry, plane, threads);
         let access = AccessServices::new(parts, audit_log);
         let metrics = MetricServices::new(parts, write_commands, &aggregator.aggregations);
-        let logs = LogServices::new(parts);
+        let logs = LogServices::new(parts, metrics.writes.clone());
         let changes =
             ChangeServices { queries: metrics.queries.clone(), log_queries: logs.queries.clone() };
         let hosts = HostServices::new(parts, &metrics, &logs, checks);

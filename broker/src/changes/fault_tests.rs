@@ -107,6 +107,36 @@ fn near_duplicates_leave_room_for_a_smaller_change() {
 }
 
 #[test]
+fn a_brief_writer_ranks_above_a_steady_one_and_the_kernels_counters() {
+    let writer = |service: &str, samples: &dyn Fn(f64) -> f64| GridSeries {
+        labels: [("service".to_owned(), service.to_owned())].into(),
+        ..series("strobe_service_written_bytes_total", samples)
+    };
+    let changes = rank(vec![
+        series("node_softnet_times_squeezed_total", |at| (at - 149.0).max(0.0)),
+        writer("mysqld", &|at| 1e6 * at + 9e6 * (at - 149.0).max(0.0)),
+        // The agent has seen it only once.
+        writer("dd", &|at| if (160.0..161.0).contains(&at) { 2e9 } else { f64::NAN }),
+    ]);
+    assert_eq!(changes[0].labels["service"], "dd");
+}
+
+#[test]
+fn an_incident_shortly_before_does_not_hide_the_next() {
+    let is_failing = |at: f64| (100.0..120.0).contains(&at) || at >= 150.0;
+    let changes = rank(vec![series("queue_length", |at| if is_failing(at) { 90.0 } else { 1.0 })]);
+    assert_eq!(format!("{} {}", changes[0].shift.before, changes[0].shift.during), "1 90");
+}
+
+#[test]
+fn the_series_that_a_change_stands_for_are_kept_best_first() {
+    let step = |to: f64| series("load", move |at: f64| if at < 150.0 { 1.0 } else { to });
+    let changes = rank(vec![step(2.0), step(100.0), step(5.0)]);
+    let levels = Vec::from_iter(changes[0].similar.iter().map(|change| change.shift.during));
+    assert_eq!(levels, [5.0, 2.0]);
+}
+
+#[test]
 fn a_host_without_a_baseline_is_counted_and_not_ranked() {
     let mut ranking = ChangeRanking::new(grid());
     ranking.add_host(vec![series("load", |at| if at < 149.0 { f64::NAN } else { 1.0 })]);

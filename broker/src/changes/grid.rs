@@ -39,6 +39,11 @@ impl ComparisonGrid {
         }
     }
 
+    /// Returns how many points the baseline has unless it is extended.
+    pub(super) fn recent_count(self) -> usize {
+        usize::try_from(BASELINE_POINTS_MIN.max(BASELINE_MS_MIN / self.step_ms)).unwrap_or(0)
+    }
+
     pub(super) fn count(self) -> usize {
         self.baseline_count + self.range_count
     }

@@ -2,7 +2,7 @@
 
 use super::grid::ComparisonGrid;
 use super::metrics::quoted;
-use super::score::{LevelShift, level_shift};
+use super::score::{LevelShift, begin_counts_at, level_shift};
 use std::collections::BTreeMap;
 use strobe_logql::{Direction, LogEngine, LogQueryError, PageQuery, QueryData, RangeQuery};
 
@@ -127,7 +127,16 @@ impl<'a> StreamReader<'a> {
 
 /// Keeps one change for each service, and prefers its errors to its volume.
 fn rank_rates(rates: BTreeMap<StreamKey, Vec<f64>>, grid: ComparisonGrid) -> Vec<RankedStream> {
-    let changed = rates.into_iter().filter_map(|(key, values)| {
+    let mut host_starts = BTreeMap::<String, usize>::new();
+    for (key, values) in &rates {
+        let first = values.iter().position(|rate| *rate > 0.0).unwrap_or(usize::MAX);
+        let start = host_starts.entry(key.instance.clone()).or_insert(first);
+        *start = first.min(*start);
+    }
+
+    let changed = rates.into_iter().filter_map(|(key, mut values)| {
+        begin_counts_at(host_starts[&key.instance].min(grid.count()), &mut values, grid);
+
         // One error after none is news. A few ordinary lines more are not.
         let negligible_lines = if key.is_errors { 0.05 } else { 1.0 };
         let mut shift = level_shift(&values, grid, negligible_lines / grid.step_s())?;

@@ -9,6 +9,7 @@
 //! Everything is read through the query engines, so an answer covers the cluster and only what the requester may see.
 //! `grid`, `signal`, `score` and `ranking` only compute; `fault_tests` measures how well they find a cause.
 
+mod consumers;
 mod culprits;
 mod grid;
 mod logs;

@@ -2,7 +2,7 @@
 
 use super::grid::ComparisonGrid;
 use super::metrics::quoted;
-use super::score::{LevelShift, lead_count, level_shift};
+use super::score::{LevelShift, begin_counts_at, lead_count, level_shift};
 use std::collections::BTreeMap;
 use strobe_logql::{
     Direction, LogEngine, PageQuery, PatternQuery, PatternSummary, Selection, pattern_filter,
@@ -104,11 +104,13 @@ fn rank_patterns(
     }
 
     let earliest = grid.baseline_count - lead_count(grid);
+    let start = service_starts.values().copied().min().unwrap_or(0);
     let changed = all.into_iter().filter_map(|summary| {
         let mut values = vec![0.0; grid.count()];
         for step in &summary.steps {
             *values.get_mut(step.index as usize)? = step.lines as f64 / grid.step_s();
         }
+        begin_counts_at(start, &mut values, grid);
         let is_new = first_step(&summary) >= earliest;
         let mut shift = score(&values, summary.level, is_new, grid)?;
 
@@ -157,6 +159,7 @@ fn score(
             score: weight * (1.0 - 0.2 / lines.sqrt()),
             before: 0.0,
             during,
+            is_repeated: false,
         });
     }
     if lines.round() < lines_min(level) as f64 {
@@ -202,6 +205,12 @@ mod tests {
             steps,
             samples: Vec::new(),
         }
+    }
+
+    #[test]
+    fn an_error_that_is_as_old_as_its_host_has_not_risen() {
+        let steady = pattern("steady", LogLevel::Error, |step| 3 * u64::from(step >= 135));
+        assert!(rank_patterns(vec![steady], "", GRID).is_empty());
     }
 
     #[test]

@@ -3,9 +3,10 @@
 //! Call [`ChangeRanking::add_host`] for each host, [`ChangeRanking::check_history`], and then
 //! [`ChangeRanking::into_best`]. Memory does not grow with the number of hosts or series.
 
+use super::consumers;
 use super::culprits::{AddedWaits, CULPRIT_METRIC};
 use super::grid::ComparisonGrid;
-use super::score::{BASELINE_POINTS_MIN, LevelShift, lead_count, level_shift, median};
+use super::score::{BASELINE_POINTS_MIN, LevelShift, SCORE_MIN, lead_count, level_shift, median};
 use super::signal::{GridSignal, negligible_change};
 use std::collections::BTreeMap;
 
@@ -29,6 +30,10 @@ pub(super) struct RankedChange {
     /// The series that it stands for, and their hosts. Both include its own.
     pub(super) series_count: usize,
     pub(super) host_count: usize,
+    /// The best of the others that it stands for. They have no such list themselves.
+    pub(super) similar: Vec<Self>,
+    /// Whether it is a large rise in what a process or service uses.
+    is_consumer: bool,
     last_host: usize,
 }
 
@@ -53,6 +58,8 @@ pub(super) struct ChangeRanking {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum GroupKey {
     Metric(String),
+    /// The heavy users of one resource.
+    Consumer(String),
     /// A program or a host that starts or stops does so with all of its metrics.
     Presence(SeriesPresence, usize),
     /// A new neighbour and its victims all begin to wait behind each other, so no name may stand for another.
@@ -65,7 +72,7 @@ impl ChangeRanking {
     }
 
     /// Compares all series of one host.
-    pub(super) fn add_host(&mut self, all: Vec<GridSeries>) {
+    pub(super) fn add_host(&mut self, mut all: Vec<GridSeries>) {
         let grid = self.grid;
         let first_point = |series: &GridSeries| series.samples.iter().position(|it| !it.is_nan());
         let Some(host_start) = all.iter().filter_map(first_point).min() else { return };
@@ -76,6 +83,9 @@ impl ChangeRanking {
         self.host_count += 1;
         self.series_count += all.len();
 
+        for series in &mut all {
+            consumers::count_from_zero(&series.metric, &mut series.samples, host_start, grid);
+        }
         let signals =
             all.iter().map(|series| GridSignal::of(&series.metric, &series.samples, grid));
         let signals = Vec::from_iter(signals);
@@ -92,22 +102,29 @@ impl ChangeRanking {
 
         for (series, signal) in all.into_iter().zip(signals) {
             let presence = presence(&signal, host_start, grid);
-            let Some(mut shift) = score(&series.metric, &signal, presence, host_start, grid) else {
-                continue;
-            };
+            let rise = consumers::large_rise(&series.metric)
+                .and_then(|large| consumers::score_rise(&signal, large, host_start, grid));
+            let ordinary = || score(&series.metric, &signal, presence, host_start, grid);
+            let Some(mut shift) = rise.or_else(ordinary) else { continue };
+
             if series.metric == CULPRIT_METRIC {
                 shift.score *= waits.weight(&series.labels);
-            } else if presence != SeriesPresence::Continuous {
-                shift.score /= (1.0 + turnover.get(&series.metric).unwrap_or(&0.0)).powf(0.3);
+            } else if rise.is_none() {
+                shift.score *= detail_weight(&series.metric);
+                if presence != SeriesPresence::Continuous {
+                    shift.score /= (1.0 + turnover.get(&series.metric).unwrap_or(&0.0)).powf(0.3);
+                }
             }
             self.insert(RankedChange {
                 metric: series.metric,
                 labels: series.labels,
                 signal,
-                presence,
+                presence: if rise.is_some() { SeriesPresence::Continuous } else { presence },
                 shift,
                 series_count: 1,
                 host_count: 1,
+                similar: Vec::new(),
+                is_consumer: rise.is_some(),
                 last_host: self.host_count,
             });
         }
@@ -125,6 +142,8 @@ impl ChangeRanking {
 
         for (rank, change) in changes.into_iter().enumerate() {
             let kept_share = match change.presence {
+                // A job that runs every hour is still what has loaded the host now.
+                _ if change.is_consumer => 1.0,
                 // Those that are not checked must not overtake those that are.
                 _ if rank >= CHECKED_MAX => 0.0,
                 SeriesPresence::Continuous => read(change, grid).map_or(1.0, |samples| {
@@ -135,13 +154,17 @@ impl ChangeRanking {
                 }),
                 _ => 1.0,
             };
-            change.shift.score *= RECURRING_WEIGHT + (1.0 - RECURRING_WEIGHT) * kept_share;
+
+            // If an earlier episode was not the only one, the change is a habit.
+            let floor = if change.shift.is_repeated { 0.0 } else { RECURRING_WEIGHT };
+            change.shift.score *= floor + (1.0 - floor) * kept_share;
         }
     }
 
     /// Returns the changes, best first.
     pub(super) fn into_best(self) -> Vec<RankedChange> {
         let mut changes = Vec::from_iter(self.groups.into_values());
+        changes.retain(|change| !change.shift.is_repeated || change.shift.score >= SCORE_MIN);
         changes.sort_by(|a, b| b.shift.score.total_cmp(&a.shift.score));
 
         // One cause moves many metrics of a subsystem. Each further one counts less, so other subsystems are seen.
@@ -163,6 +186,7 @@ impl ChangeRanking {
             _ if change.metric == CULPRIT_METRIC => {
                 GroupKey::Culprit(change.labels.get("name").cloned())
             }
+            _ if change.is_consumer => GroupKey::Consumer(change.metric.clone()),
             SeriesPresence::Continuous => GroupKey::Metric(change.metric.clone()),
             presence => GroupKey::Presence(presence, change.last_host),
         };
@@ -170,8 +194,14 @@ impl ChangeRanking {
             let last_host = change.last_host;
             let series_count = earlier.series_count + 1;
             let host_count = earlier.host_count + usize::from(earlier.last_host != last_host);
-            let best = if earlier.shift.score >= change.shift.score { earlier } else { change };
-            change = RankedChange { series_count, host_count, last_host, ..best };
+
+            let mut all = vec![earlier, change];
+            let similar = std::mem::take(&mut all[0].similar);
+            all.extend(similar);
+            all.sort_by(|a, b| b.shift.score.total_cmp(&a.shift.score));
+            let best = all.remove(0);
+            all.truncate(SIMILAR_MAX);
+            change = RankedChange { series_count, host_count, last_host, similar: all, ..best };
         }
         self.groups.insert(key, change);
 
@@ -186,6 +216,13 @@ impl ChangeRanking {
             });
         }
     }
+}
+
+/// Any load moves the kernel's internal counters, and small processes come and go. Neither says much of a cause.
+fn detail_weight(metric: &str) -> f64 {
+    let is_detail = DETAIL_PREFIXES.iter().any(|prefix| metric.starts_with(prefix))
+        && !MAIN_METRICS.iter().any(|part| metric.contains(part));
+    if is_detail || consumers::large_rise(metric).is_some() { DETAIL_WEIGHT } else { 1.0 }
 }
 
 fn presence(signal: &GridSignal, host_start: usize, grid: ComparisonGrid) -> SeriesPresence {
@@ -262,5 +299,24 @@ const CHECKED_MAX: usize = 60;
 /// A fault may recur too, so a change that is not new stays in the list.
 const RECURRING_WEIGHT: f64 = 0.6;
 const SUBSYSTEM_DECAY: f64 = 0.75;
-/// Above this, the worse groups are dropped. One takes about 3 KiB.
+const DETAIL_WEIGHT: f64 = 0.7;
+const DETAIL_PREFIXES: [&str; 12] = [
+    "node_context_switches",
+    "node_entropy_",
+    "node_forks",
+    "node_intr",
+    "node_memory_",
+    "node_netstat_",
+    "node_schedstat_",
+    "node_sockstat_",
+    "node_softnet_",
+    "node_timex_",
+    "node_vmstat_",
+    "node_xfs_",
+];
+/// Parts of the names among those that do show a fault.
+const MAIN_METRICS: [&str; 7] =
+    ["MemAvailable", "SwapFree", "oom_kill", "pswp", "Retrans", "Listen", "Errors"];
+const SIMILAR_MAX: usize = 10;
+/// Above this, the worse groups are dropped. One takes about 3 KiB, and as much for each similar change.
 const GROUPS_MAX: usize = 2000;

@@ -77,6 +77,17 @@ struct SeriesChange {
     details: ChangeDetails,
     /// Further series that changed less: of this metric, or those that appeared or vanished on this host.
     similar_count: usize,
+    /// The best 10 of them.
+    similar: Vec<SimilarSeries>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct SimilarSeries {
+    metric: String,
+    labels: BTreeMap<String, String>,
+    is_rate: bool,
+    #[serde(flatten)]
+    details: ChangeDetails,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -226,10 +237,21 @@ impl ChangeList {
 }
 
 impl SeriesChange {
+    fn of(mut change: RankedChange, grid: ComparisonGrid) -> Self {
+        let similar = std::mem::take(&mut change.similar);
+        let similar = similar.into_iter().map(|other| SimilarSeries::of(other, grid)).collect();
+        let similar_count = change.series_count - 1;
+        let host_count = change.host_count;
+        let SimilarSeries { metric, labels, is_rate, details } = SimilarSeries::of(change, grid);
+        let details = ChangeDetails { host_count, ..details };
+        Self { metric, labels, is_rate, details, similar_count, similar }
+    }
+}
+
+impl SimilarSeries {
     fn of(change: RankedChange, grid: ComparisonGrid) -> Self {
         let mut details =
             ChangeDetails::of(change.shift, &change.signal.values, promql(&change, grid));
-        details.host_count = change.host_count;
         details.kind = match change.presence {
             SeriesPresence::Continuous => details.kind,
             SeriesPresence::Appeared => "appeared",
@@ -240,7 +262,6 @@ impl SeriesChange {
             labels: change.labels,
             is_rate: change.signal.is_rate,
             details,
-            similar_count: change.series_count - 1,
         }
     }
 }

@@ -3,6 +3,8 @@
 //! The largest deviation in the range is divided by the largest of the same length and direction in the baseline. So
 //! what also happened before (a periodic job, a burst, a drift) scores about nothing, whatever its distribution.
 //! The score then falls if the change is small for the series' size, or lasts for only a part of the range.
+//!
+//! A single episode shortly before the range was probably an incident too, and is left out of the baseline.
 
 use super::grid::ComparisonGrid;
 
@@ -15,6 +17,8 @@ pub(super) struct LevelShift {
     pub(super) before: f64,
     /// The level in the part of the range that differs most.
     pub(super) during: f64,
+    /// Whether it stands out only because an earlier episode was left out.
+    pub(super) is_repeated: bool,
 }
 
 /// The lowest and the highest level among windows of one length.
@@ -45,13 +49,41 @@ pub(super) fn level_shift(
     if range.iter().all(|value| (value - before).abs() <= before.abs() * RESOLUTION) {
         return None;
     }
+
+    let plain = compare(&baseline, &range, negligible);
+    let repeated = without_episode(&baseline, &range, grid).and_then(|calm| {
+        let shift = compare(&calm, &range, negligible)?;
+        Some(LevelShift { score: shift.score * REPEATED_WEIGHT, is_repeated: true, ..shift })
+    });
+    let shifts = plain.into_iter().chain(repeated);
+    shifts.filter(|shift| shift.score >= SCORE_MIN).max_by(|a, b| a.score.total_cmp(&b.score))
+}
+
+/// Returns the baseline without its one recent episode of deviations like those of the range, if it has just one.
+fn without_episode(baseline: &[f64], range: &[f64], grid: ComparisonGrid) -> Option<Vec<f64>> {
+    let usual = median(baseline);
+    let largest = range.iter().map(|value| (value - usual).abs()).fold(0.0, f64::max);
+    let is_affected = |index: &usize| (baseline[*index] - usual).abs() >= largest / 5.0;
+    let affected = Vec::from_iter((0..baseline.len()).filter(is_affected));
+    let [first, last] = [*affected.first()?, *affected.last()?];
+
+    let is_one = affected.windows(2).all(|pair| pair[1] - pair[0] <= EPISODE_GAP_MAX);
+    let is_recent = baseline.len() - first <= grid.recent_count();
+    let calm = [&baseline[..first], &baseline[last + 1..]].concat();
+    (is_one && is_recent && calm.len() >= BASELINE_POINTS_MIN.max(baseline.len() / 2))
+        .then_some(calm)
+}
+
+/// Returns the best shift of values without gaps.
+fn compare(baseline: &[f64], range: &[f64], negligible: f64) -> Option<LevelShift> {
+    let before = median(baseline);
     let noise = median(&Vec::from_iter(baseline.iter().map(|value| (value - before).abs())));
 
     // Means of several lengths find changes of any duration. The median finds a lasting one in spite of bursts.
     let width = |parts: usize| range.len().div_ceil(parts).min(baseline.len() / 2);
     let means = [1, 2, 4, 8]
-        .map(|parts| [&baseline, &range].map(|values| extreme_means(values, width(parts))));
-    let medians = [&baseline, &range].map(|values| extreme_medians(values, width(1)));
+        .map(|parts| [baseline, range].map(|values| extreme_means(values, width(parts))));
+    let medians = [baseline, range].map(|values| extreme_medians(values, width(1)));
 
     let extremes = means.into_iter().chain([medians]).flat_map(|[earlier, now]| {
         let rise = [earlier.highest, now.highest].map(|level| level.max(before));
@@ -73,9 +105,17 @@ pub(super) fn level_shift(
         let duration_weight = (duration / DURATION_FULL).min(1.0).sqrt() * (0.85 + 0.15 * duration);
         let relative_size = (deviation.abs() / size).min(1.0);
         let score = (1.0 - 1.0 / ratio) * relative_size.powf(0.12) * duration_weight;
-        Some(LevelShift { score, before, during })
+        Some(LevelShift { score, before, during, is_repeated: false })
     });
-    shifts.filter(|shift| shift.score >= SCORE_MIN).max_by(|a, b| a.score.total_cmp(&b.score))
+    shifts.max_by(|a, b| a.score.total_cmp(&b.score))
+}
+
+/// Turns the zeros before `first` into a gap, if that leaves a baseline. Lines cannot be missed before their collection began.
+pub(super) fn begin_counts_at(first: usize, values: &mut [f64], grid: ComparisonGrid) {
+    // The first step may have a backlog, or only a part of its lines.
+    if first > 0 && first + BASELINE_POINTS_MIN < grid.baseline_count {
+        values[..=first].fill(f64::NAN);
+    }
 }
 
 /// Returns how many points before the range may already belong to the change.
@@ -121,4 +161,7 @@ const RESOLUTION: f64 = 0.01;
 const RATIO_MIN: f64 = 1.7;
 /// People select a range with a margin, so a change that lasts for this share of it counts almost in full.
 const DURATION_FULL: f64 = 0.2;
-const SCORE_MIN: f64 = 0.2;
+pub(super) const SCORE_MIN: f64 = 0.2;
+const REPEATED_WEIGHT: f64 = 0.85;
+/// Deviations that are at most this many steps apart are one episode.
+const EPISODE_GAP_MAX: usize = 4;

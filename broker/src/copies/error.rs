@@ -34,6 +34,8 @@ pub(crate) enum HoldingError {
     Opening,
     #[error("its recovery is about to finish")]
     Recovering,
+    #[error("it has only logs, because the samples are in Redis")]
+    OnlyLogs,
     #[error("some of its files are missing")]
     FilesMissing,
     #[error("{} cannot be read", .0.display())]

@@ -6,7 +6,10 @@
 //! ```
 //!
 //! The replicated `CopyTable` names a copy before anything is written to it, and a holder removes only what the table no
-//! longer names. A broker with a Redis takes no part: both would answer for the same rollups.
+//! longer names.
+//!
+//! With a Redis, a copy has no sealed samples, and answers only for logs: both would answer for the same rollups. The
+//! samples of its WAL that Redis lacks are recovered with the logs.
 
 mod disk_check;
 mod error;

@@ -12,7 +12,8 @@ use strobe_store::{OpenedStore, StoreConfig};
 
 #[derive(Debug)]
 pub(super) struct OpenedCopy {
-    pub(super) samples: OpenedStore,
+    /// `None` if the origin kept the sealed ones in Redis.
+    pub(super) samples: Option<OpenedStore>,
     pub(super) logs: LogStore,
     /// Those of the lines that were pushed to the origin lately, sorted.
     pub(super) push_keys: Vec<u64>,
@@ -28,10 +29,7 @@ impl OpenedCopy {
     pub(super) fn open(parts: &BrokerParts, dir: &Path) -> Result<Self, HoldingError> {
         let keys = UnlockedClone::of(parts, dir)?;
 
-        let mut config = StoreConfig::at(dir.join("store"));
-        retune(&mut config, &parts.settings.hot());
-        let samples = OpenedStore::open(config, wall_ms())?;
-        samples.store.expiry_limit().set_suspended(true);
+        let samples = has_samples(dir).then(|| open_samples(parts, dir)).transpose()?;
 
         let config = LogStoreConfig::clone(parts.logs.snapshot().config());
         let now_ns = parts.logs.expiry_limit().clamp_ns(wall_ns());
@@ -64,6 +62,19 @@ impl Drop for UnlockedClone {
     }
 }
 
+/// Returns whether a clone is of a whole broker, and not of its logs alone.
+fn has_samples(dir: &Path) -> bool {
+    !dir.join(REDIS_ID_FILE).exists()
+}
+
+pub(super) fn open_samples(parts: &BrokerParts, dir: &Path) -> Result<OpenedStore, HoldingError> {
+    let mut config = StoreConfig::at(dir.join("store"));
+    retune(&mut config, &parts.settings.hot());
+    let samples = OpenedStore::open(config, wall_ms())?;
+    samples.store.expiry_limit().set_suspended(true);
+    Ok(samples)
+}
+
 /// Hides the lines that were deleted after the origin had gone.
 pub(super) fn apply_deletions(parts: &BrokerParts, logs: &LogStore) -> Result<(), HoldingError> {
     let deletions = parts.logs.deletions().into_iter().map(|status| status.deletion).collect();
@@ -80,4 +91,6 @@ pub(super) fn is_adopted(copy: &HeldCopy) -> bool {
     copy.dir().join(ADOPTED_FILE).exists() || !copy.dir().exists()
 }
 
+/// A copy has this file in place of the segments that are in Redis.
+pub(super) const REDIS_ID_FILE: &str = "store/store-id";
 const ADOPTED_FILE: &str = "adopted";

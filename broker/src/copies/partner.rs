@@ -64,7 +64,7 @@ impl<'a> PartnerKeeper<'a> {
         let CopyService { parts, settings, .. } = self.service;
         let view = self.service.view();
         let is_member = view.stage(view.me) != MemberStage::Left;
-        let takes_part = is_member && !parts.store.has_redis();
+        let takes_part = is_member && !self.service.has_redis_conflict();
 
         let is_new = view.table.count == 0
             && takes_part

@@ -6,7 +6,7 @@
 //!
 //! Each step can be repeated after a crash. The copy keeps its data until the last step is replicated.
 
-use super::opened_copy::{OpenedCopy, mark_adopted};
+use super::opened_copy::{OpenedCopy, mark_adopted, open_samples};
 use super::service::CopyService;
 use crate::metrics::writer::HandoverCommand;
 use crate::system::clock::wall_ms;
@@ -17,6 +17,7 @@ use strobe_cluster::kinds::members::MemberStage;
 use strobe_copies::{CopyError, HeldCopy};
 use strobe_journal::disk;
 use strobe_log_store::LogStore;
+use strobe_store::redis::RedisError;
 use strobe_store::{OpenedStore, SegmentId, Store, StoreError};
 
 /// Why the data of a broker is not recovered yet. The next attempt may succeed.
@@ -43,6 +44,8 @@ enum AdoptionError {
     #[error(transparent)]
     Samples(#[from] StoreError),
     #[error(transparent)]
+    Redis(#[from] RedisError),
+    #[error(transparent)]
     Io(#[from] std::io::Error),
 }
 
@@ -50,6 +53,8 @@ enum AdoptionError {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum CopyCondition {
     Whole,
+    /// It has all logs. Its samples were left out, because Redis may have them too.
+    WithoutSamples,
     Damaged,
 }
 
@@ -87,15 +92,21 @@ impl CopyService {
 
         let copy = self.holdings.copy(orphan.copy.id);
         let condition = self.adopt(&copy, orphan)?;
+        let has_all_in_redis = self.parts.settings.classes().all_are_copied();
+        let doubt_ms = if self.parts.store.has_redis() { UNSEALED_MS } else { SENDER_DELAY_MS };
         let loss = match (condition, orphan.copy.stage()) {
             // The origin acknowledged only what this copy had.
             (CopyCondition::Whole, CopyStage::Synchronous) => None,
+            // Redis has what the copy lacks.
+            (CopyCondition::WithoutSamples, CopyStage::Following) if has_all_in_redis => None,
             // The copy has all that arrived before its last contact with the origin.
-            (CopyCondition::Whole, CopyStage::Following) => {
-                let start_ms = copy.current_ms().map(|contact_ms| contact_ms - SENDER_DELAY_MS);
+            (CopyCondition::Whole, CopyStage::Following)
+            | (CopyCondition::WithoutSamples, CopyStage::Following | CopyStage::Synchronous) => {
+                let start_ms = copy.current_ms().map(|contact_ms| contact_ms - doubt_ms);
                 Some(LostRange { start_ms, ..any_time })
             }
-            (CopyCondition::Whole, CopyStage::Behind) | (_, CopyStage::Partial) => Some(any_time),
+            (CopyCondition::Whole | CopyCondition::WithoutSamples, CopyStage::Behind)
+            | (_, CopyStage::Partial) => Some(any_time),
             // It should have had the history, so an operator may get more out of it.
             (CopyCondition::Damaged, _) => {
                 set_aside(copy.dir())?;
@@ -129,12 +140,18 @@ impl CopyService {
             OpenedCopy::open(&self.parts, &dir)
                 .map_err(|why| AdoptionError::Service(why.to_string()))?;
 
-        // Opening has repaired the clone, so a later attempt would not see the damage without its mark.
-        if let Some(damage) = &samples.recovery.serious_damage {
-            log::error!("the copy of broker {} is damaged: {damage}", orphan.origin);
-            mark_damaged(&dir)?;
+        if samples.is_none() {
+            samples = self.open_samples_beside_redis(&dir)?;
         }
-        self.receive_samples(&mut samples, orphan)?;
+
+        // Opening has repaired the clone, so a later attempt would not see the damage without its mark.
+        if let Some(samples) = &mut samples {
+            if let Some(damage) = &samples.recovery.serious_damage {
+                log::error!("the copy of broker {} is damaged: {damage}", orphan.origin);
+                mark_damaged(&dir)?;
+            }
+            self.receive_samples(samples, orphan)?;
+        }
         self.adopt_logs(&logs, &dir, orphan)?;
 
         // If some lines could not be read, a resend is their only way back.
@@ -143,12 +160,30 @@ impl CopyService {
         }
 
         // This comes last, because from here on the copy cannot answer for rollups.
-        mark_adopted(copy)?;
-        let adopt = HandoverCommand::Adopt(orphan.copy.id, samples.store.whole_from());
-        self.writes.hand_over(adopt).map_err(|why| AdoptionError::Service(why.to_string()))?;
+        if let Some(samples) = &samples {
+            mark_adopted(copy)?;
+            let adopt = HandoverCommand::Adopt(orphan.copy.id, samples.store.whole_from());
+            self.writes.hand_over(adopt).map_err(|why| AdoptionError::Service(why.to_string()))?;
+        }
 
-        let is_damaged = dir.join(DAMAGED_FILE).exists();
-        Ok(if is_damaged { CopyCondition::Damaged } else { CopyCondition::Whole })
+        Ok(match samples {
+            _ if dir.join(DAMAGED_FILE).exists() => CopyCondition::Damaged,
+            Some(_) => CopyCondition::Whole,
+            None => CopyCondition::WithoutSamples,
+        })
+    }
+
+    /// Opens the samples of a clone's WAL that Redis lacks. Returns `None` if they cannot be told from the others,
+    /// which would count twice in rollups.
+    fn open_samples_beside_redis(&self, dir: &Path) -> Result<Option<OpenedStore>, AdoptionError> {
+        // Rows of the class `wal+redis` are recovered from Redis.
+        if self.parts.settings.classes().any_is_copied()
+            || !self.parts.store.skip_rows_in_redis(&dir.join("store"))?
+        {
+            return Ok(None);
+        }
+        let opened = open_samples(&self.parts, dir);
+        opened.map(Some).map_err(|why| AdoptionError::Service(why.to_string()))
     }
 
     fn adopt_logs(
@@ -258,3 +293,5 @@ const PIECE_BYTES: usize = 1 << 20;
 const DAMAGED_FILE: &str = "damaged";
 /// How much older than their arrival the lost samples and lines are taken to be.
 const SENDER_DELAY_MS: i64 = 300_000;
+/// The same with Redis, which gets samples up to 11 minutes after their arrival.
+const UNSEALED_MS: i64 = SENDER_DELAY_MS + 660_000;

@@ -16,6 +16,7 @@ use crate::metrics::MetricServices;
 use crate::metrics::query_service::QueryService;
 use crate::metrics::write_service::WriteService;
 use crate::parts::BrokerParts;
+use crate::peers::stand_ins::DataLocations;
 use crate::system::clock::{elapsed_ms, monotonic, sleep_until};
 use crate::system::threads::{WakeSignal, lock};
 use std::hash::{BuildHasher, RandomState};
@@ -171,7 +172,8 @@ impl CopyService {
             me => me,
         };
         let view = Arc::new(self.parts.plane.read(move |state| CopyView::of(state, me))?);
-        self.parts.peers.set_locations(view.locations());
+        let has_only_logs = self.parts.store.has_redis();
+        self.parts.peers.set_locations(DataLocations { has_only_logs, ..view.locations() });
         *lock(&self.view) = Arc::clone(&view);
         Ok(view)
     }
@@ -201,7 +203,8 @@ impl CopyService {
 
     pub(super) fn own_bytes(&self) -> u64 {
         let counts = self.parts.store.counts();
-        counts.segment_bytes + counts.wal_bytes + self.parts.logs.stats().bytes
+        let segment_bytes = if self.parts.store.has_redis() { 0 } else { counts.segment_bytes };
+        segment_bytes + counts.wal_bytes + self.parts.logs.stats().bytes
     }
 
     pub(super) fn is_stopping(&self) -> bool {

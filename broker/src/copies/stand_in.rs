@@ -10,7 +10,7 @@ use crate::metrics::query_service::QueryService;
 use crate::metrics::routes::peer_samples;
 use crate::peers::question::SampleQuestion;
 use crate::peers::{COPY_LOG_QUERY_PATH, COPY_PUSH_KEYS_PATH};
-use crate::storage::deleted_series::hide_in_copy;
+use crate::storage::deleted_series::{hide_in_copy, in_force};
 use crate::system::clock::{elapsed_ms, monotonic};
 use crate::system::threads::lock;
 use std::collections::BTreeMap;
@@ -39,7 +39,8 @@ struct StandInAttempt {
 
 #[derive(Debug)]
 struct StandIn {
-    queries: QueryService,
+    /// `None` if the copy has only logs.
+    queries: Option<QueryService>,
     logs: LogStore,
     push_keys: Vec<u64>,
     copy: Arc<HeldCopy>,
@@ -110,12 +111,12 @@ impl CopyService {
                 return Ok(response::bytes(200, encode_keys(&keys)));
             }
             if request.path != COPY_LOG_QUERY_PATH {
-                let deletions = self.parts.plane.read(DeletionRecord::all);
-                deletions
-                    .and_then(|records| hide_in_copy(&records, stand_in.queries.local_store()))?;
+                let queries = stand_in.queries.as_ref().ok_or(HoldingError::OnlyLogs)?;
+                let records = self.parts.plane.read(DeletionRecord::all)?;
+                hide_in_copy(&in_force(&records, &self.parts.logs)?, queries.local_store());
 
                 // Samples and lines count once if they come from both the copy and its successor, but rollups are added up.
-                let reply = peer_samples::answer(&stand_in.queries, body, None, caller);
+                let reply = peer_samples::answer(queries, body, None, caller);
                 let is_rolled = |question| matches!(question, SampleQuestion::Page(page) if matches!(page.depth, PageDepth::Rolled(_)));
                 return match is_adopted(&stand_in.copy)
                     && SampleQuestion::decode(body).is_ok_and(is_rolled)
@@ -147,11 +148,11 @@ impl CopyService {
         }
 
         let OpenedCopy { samples, logs, push_keys, keys } = OpenedCopy::open(&self.parts, dir)?;
-        if let Some(path) = samples.store.unopened_segment() {
+        if let Some(path) = samples.as_ref().and_then(|samples| samples.store.unopened_segment()) {
             return Err(HoldingError::Unreadable(path));
         }
         Ok(StandIn {
-            queries: self.queries.for_store(samples.store),
+            queries: samples.map(|samples| self.queries.for_store(samples.store)),
             logs,
             push_keys,
             copy,

@@ -96,13 +96,18 @@ impl CopyService {
     /// Returns why this broker is not meant to have a second copy.
     pub(crate) fn why_off(&self) -> Option<&'static str> {
         let view = self.view();
-        if self.parts.store.has_redis() {
-            Some("the broker uses Redis instead of copies")
+        if self.has_redis_conflict() {
+            Some(NOT_WITH_REDIS)
         } else if view.other_voters().next().is_none() {
             Some("there is no other broker")
         } else {
             (view.table.count < 2).then_some(ONE_COPY_WANTED)
         }
+    }
+
+    /// Returns whether `wal+peer` asks for a copy of the samples, which a broker with a Redis does not make.
+    pub(super) fn has_redis_conflict(&self) -> bool {
+        self.parts.store.has_redis() && lock(&self.progress).is_peer_wanted
     }
 
     /// Returns why this broker acknowledges nothing for lack of a second disk.
@@ -132,6 +137,7 @@ impl CopyService {
     }
 }
 
+pub(crate) const NOT_WITH_REDIS: &str = "the broker keeps its samples in Redis instead of a copy";
 pub(crate) const ONE_COPY_WANTED: &str =
     "the cluster keeps one copy; run `strobe cluster copies 2`";
 /// A copy that works is never further behind, except while large files are sent.

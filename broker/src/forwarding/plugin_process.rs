@@ -143,7 +143,8 @@ impl PluginProcess {
         move |text| {
             let label = Some(WrittenLabel { name: PROCESSOR_LABEL, value: &name });
             let policy = InfluxPolicy {
-                now_ms: wall_ms(),
+                now_ns: wall_ms() * 1_000_000,
+                memory: None,
                 unit_ns: 1,
                 label,
                 plain_field: Some(VALUE_FIELD),

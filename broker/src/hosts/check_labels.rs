@@ -4,6 +4,8 @@ use super::checks::labels;
 use super::probes::{SITE_EXPIRY, SITE_LIFETIME};
 use super::standing_series::INFO;
 use crate::settings::check_spec::{AnyCheck, is_reserved_label};
+use crate::settings::job_spec::{JobSpec, TITLE_LABEL};
+use percent_encoding::percent_decode_str;
 use std::collections::BTreeMap;
 use strobe_cluster::kinds::targets::TargetRecord;
 use strobe_promql::NAME;
@@ -33,7 +35,17 @@ impl CheckLabelTable {
             for (label, check) in
                 checks_of(target, for_all).into_iter().filter(|(_, check)| !check.is_paused)
             {
-                self.own.insert([target.name.clone(), label], check.labels);
+                let mut labels = check.labels;
+                if let Some(title) = labels.get_mut(TITLE_LABEL) {
+                    *title = percent_decode_str(title).decode_utf8_lossy().into_owned();
+                }
+
+                // A job without a host is kept under its title.
+                let job = label.strip_prefix("job:").filter(|job| *job != target.name);
+                if job.is_some_and(|job| job == JobSpec::name_for(&target.name)) {
+                    labels.insert(TITLE_LABEL.to_owned(), target.name.clone());
+                }
+                self.own.insert([target.name.clone(), label], labels);
                 self.of_hosts
                     .entry(target.name.clone())
                     .or_insert_with(|| before.remove(&target.name).unwrap_or_default());

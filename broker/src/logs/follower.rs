@@ -3,7 +3,9 @@
 //! A follower never holds up ingest. One that falls behind the store's buffer is told how many lines it has missed.
 
 use std::ops::ControlFlow;
-use strobe_log_store::{ArrivalCursor, LineFilter, LogStore, ScanRequest, ScannedEntry};
+use strobe_log_store::{
+    ArrivalCursor, LabelRestorer, LineFilter, LogStore, ScanRequest, ScannedEntry,
+};
 
 /// A position among the committed lines.
 #[derive(Clone, Copy, Debug)]
@@ -31,5 +33,16 @@ impl LogFollower {
         let summary = read.expect("a tail without matchers that is never cancelled cannot fail");
         self.cursor = summary.cursor;
         summary.dropped
+    }
+
+    /// Like [`Self::read`], with demoted labels restored.
+    #[must_use]
+    pub(crate) fn read_as_sent(
+        &mut self,
+        store: &LogStore,
+        visit: &mut dyn FnMut(&ScannedEntry<'_>) -> ControlFlow<()>,
+    ) -> u64 {
+        let mut restorer = LabelRestorer::default();
+        self.read(store, &mut |scanned| restorer.restore(scanned, &mut *visit))
     }
 }

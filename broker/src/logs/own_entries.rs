@@ -29,12 +29,12 @@ impl OwnEntryWriter {
     pub(crate) fn store(
         &self,
         labels: &BTreeMap<String, String>,
+        metadata: &BTreeMap<&str, &str>,
         text: &str,
     ) -> Result<(), ServiceError> {
         // Loki's decoder checks the labels and the size, and the pipelines may redact the text.
         let now_ns = wall_ns();
-        let body =
-            json!({ "streams": [{ "stream": labels, "values": [[now_ns.to_string(), text]] }] });
+        let body = json!({ "streams": [{ "stream": labels, "values": [[now_ns.to_string(), text, metadata]] }] });
         let policy = PushPolicy { now_ns, accepted_ns: &|_| now_ns..=now_ns, forbid: &|_| None };
         let mut collector = PushCollector::new(policy);
         let parse_labels =

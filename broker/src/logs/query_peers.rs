@@ -1,7 +1,7 @@
 //! Carries the log engine's messages to the other brokers.
 
 use super::doubled_pushes::DoubledPushes;
-use crate::peers::{LOG_QUERY_PATH, PeerQuery, PeerWatch};
+use crate::peers::{PeerQuery, PeerWatch};
 use std::ops::Range;
 use strobe_logql::{LogPeers, PeerMessage, PeerReply};
 use strobe_promql::Deadline;
@@ -54,10 +54,7 @@ impl LogPeers for PeerTransport<'_> {
         }
         meanwhile();
 
-        let explain = |broker, why: String| match self.path {
-            LOG_QUERY_PATH => self.query.locations.explain(broker, &why),
-            _ => why,
-        };
+        let explain = |broker, why: String| self.query.locations.explain(self.path, broker, &why);
         let outcomes = round.wait(timeout_ms, || deadline.elapsed_ms().is_ok()).into_iter();
         outcomes
             .map(|(broker, outcome)| PeerReply {

@@ -14,6 +14,7 @@ use super::reply_gate::LogReplyGate;
 use super::series::LogSeriesWriter;
 use super::settings::LogSettings;
 use super::stream_owners::StreamOwners;
+use crate::metrics::write_service::WriteService;
 use crate::parts::BrokerParts;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -39,11 +40,13 @@ pub(crate) struct LogServices {
     pub(crate) copy_replies: Arc<LogReplyGate>,
     pub(crate) series: LogSeriesWriter,
     pub(crate) analysis: Arc<LogAnalysis>,
+    /// For the protocols that have samples beside their lines.
+    pub(crate) sample_writes: Arc<WriteService>,
 }
 
 impl LogServices {
     /// Builds the services. No thread is started.
-    pub(crate) fn new(parts: &BrokerParts) -> Self {
+    pub(crate) fn new(parts: &BrokerParts, sample_writes: Arc<WriteService>) -> Self {
         let settings = LogSettings::of(&parts.config.settings).expect("checked with the config");
         let ingest = LogIngest::new(parts.health.clone());
         let series = LogSeriesWriter::default();
@@ -82,6 +85,7 @@ impl LogServices {
             archive,
             handover,
             series,
+            sample_writes,
         }
     }
 }

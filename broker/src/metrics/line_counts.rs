@@ -14,7 +14,7 @@ impl LineCounts {
     /// Returns a text that names the malformed lines, if there are any.
     pub(super) fn count(&self, lines: &DecodedLines) -> Option<String> {
         self.malformed.fetch_add(lines.malformed_lines, Ordering::Relaxed);
-        self.strings.fetch_add(lines.string_fields, Ordering::Relaxed);
+        self.strings.fetch_add(lines.texts.len() as u64, Ordering::Relaxed);
         (lines.malformed_lines > 0)
             .then(|| format!("{} dropped={}", lines.mistakes.join("; "), lines.malformed_lines))
     }

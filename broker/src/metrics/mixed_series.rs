@@ -1,8 +1,10 @@
-//! Warns the queries that read series to which several OpenTelemetry processes have written at the same time.
+//! Knows the jobs of which several OpenTelemetry processes have written to the same series, and warns queries of that time.
 //!
 //! Senders that say nothing about themselves cannot be told apart, but their start times show that there are several
 //! ([`super::point_claims`]). The period is then put into the agreed state, so that every broker knows it, also after a
 //! restart. While there is none, a query pays for one look at an empty list.
+//!
+//! From then on the job is *split*: each process gets series of its own. That is recorded as a period without an end.
 
 use super::query_service::QueryContext;
 use crate::cluster::feature_gate::FeatureGate;
@@ -12,7 +14,7 @@ use crate::system::clock::{elapsed_ms, monotonic};
 use crate::system::threads::lock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use strobe_cluster::kinds::mixed_series::{self, MixedPeriod};
 use strobe_promql::{LabelScope, QueryError, QuerySelection};
 use strobe_store::{LabelMatcher, LabelQuestion, MatchOp, TimeRange};
@@ -33,6 +35,7 @@ pub(crate) struct MixedSeries {
 pub(crate) struct MixedPeriods {
     mark: u128,
     periods: Vec<MixedPeriod>,
+    splits: Vec<MixedPeriod>,
 }
 
 impl MixedSeries {
@@ -56,10 +59,21 @@ impl MixedSeries {
         let known_mark = self.periods().mark;
         let changed = self.plane.read(move |state| {
             let mark = mixed_series::mark(state);
-            (mark != known_mark).then(|| MixedPeriods { mark, periods: mixed_series::all(state) })
+            (mark != known_mark).then(|| {
+                let all = mixed_series::all(state).into_iter();
+                let (splits, periods) = all.partition(|period| period.to_ms == ENDLESS_MS);
+                MixedPeriods { mark, periods, splits }
+            })
         });
         if let Ok(Some(periods)) = changed {
             *lock(&self.known) = Arc::new(periods);
+        }
+    }
+
+    /// Like [`Self::refresh`], with what another broker has recorded a moment ago, if the leader answers quickly.
+    pub(super) fn catch_up(&self) {
+        if self.plane.try_to_catch_up(CATCH_UP_WAIT) {
+            self.refresh();
         }
     }
 
@@ -73,11 +87,23 @@ impl MixedSeries {
         self.record(seen, 0);
     }
 
+    /// Splits the jobs of series that have just been mixed.
+    pub(super) fn split(&self, seen: Vec<MixedPeriod>) {
+        let split = |period: &MixedPeriod| MixedPeriod {
+            instance: ALL_INSTANCES.to_owned(),
+            from_ms: period.to_ms,
+            to_ms: ENDLESS_MS,
+            ..period.clone()
+        };
+        self.record(seen.iter().map(split).collect(), 0);
+        self.record_ended(seen);
+    }
+
     /// Stores the periods that are not known. If that fails, it is left to a later export.
     fn record(&self, seen: Vec<MixedPeriod>, ahead_ms: i64) {
         let known = self.periods();
         let is_new = |period: &MixedPeriod| {
-            !known.periods.iter().any(|other| {
+            !known.periods.iter().chain(&known.splits).any(|other| {
                 other.has_source_of(period)
                     && other.from_ms <= period.to_ms
                     && period.to_ms <= other.to_ms
@@ -88,7 +114,8 @@ impl MixedSeries {
             if lock(&self.failed_at).is_some_and(|at| elapsed_ms(at) < RETRY_MS) {
                 return;
             }
-            if !known.periods.iter().any(|other| other.has_source_of(&period)) {
+            let is_split = period.to_ms == ENDLESS_MS;
+            if !is_split && !known.periods.iter().any(|other| other.has_source_of(&period)) {
                 log::warn!("{}", warning(&period.job));
             }
 
@@ -104,6 +131,12 @@ impl MixedSeries {
 impl MixedPeriods {
     pub(super) fn is_empty(&self) -> bool {
         self.periods.is_empty()
+    }
+
+    /// Returns since when a job's processes have had series of their own.
+    pub(super) fn split_ms(&self, scope: &LabelScope, job: &str) -> Option<i64> {
+        let is_its = |split: &&MixedPeriod| split.job == job && split.scope == scope.as_str();
+        self.splits.iter().find(is_its).map(|split| split.from_ms)
     }
 
     /// Returns a warning for each job of which `selections` include mixed series that the requester may see.
@@ -183,7 +216,11 @@ fn warning(job: &str) -> String {
     )
 }
 
+const ENDLESS_MS: i64 = i64::MAX;
+/// It keeps a split from being merged with the periods of its job.
+const ALL_INSTANCES: &str = "*";
 const AHEAD_MS: i64 = 5 * 60_000;
+const CATCH_UP_WAIT: Duration = Duration::from_millis(250);
 const RETRY_MS: u64 = 60_000;
 const PROPOSALS_PER_REQUEST_MAX: usize = 10;
 const WARNINGS_MAX: usize = 10;

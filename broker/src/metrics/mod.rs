@@ -1,9 +1,11 @@
 //! Metrics: ingest of agents' frames, remote-write, the writer, queries and the live feed.
 
 pub(crate) mod aggregation_windows;
+pub(crate) mod deleted_ranges;
 mod delta_totals;
 mod earlier_totals;
 pub(crate) mod ha_pairs;
+mod influx_points;
 pub mod ingest;
 pub(crate) mod keys;
 pub(crate) mod line_counts;
@@ -17,6 +19,7 @@ pub(crate) mod redis_ack_gate;
 pub mod remote_write;
 pub(crate) mod routes;
 pub(crate) mod run;
+mod sample_conflicts;
 pub(crate) mod scrape_buffer;
 pub(crate) mod series_intake;
 pub(crate) mod series_limits;

@@ -6,12 +6,16 @@
 //!
 //! Start times are checked in the same way, to find series that several processes write. A request has a series, a start
 //! and a time for each point. The response has the index of each point that shows two processes, and the later start.
+//! Around a restart they cannot be checked. Senders are then told to retry, but only for a few seconds, since ingest must
+//! not depend on other brokers.
 
 use super::series_owners::SeriesOwners;
 use crate::peers::PeerClient;
 use crate::system::clock::{elapsed_ms, monotonic};
+use crate::system::threads::lock;
 use std::collections::BTreeMap;
-use std::sync::LazyLock;
+use std::sync::{LazyLock, Mutex};
+use std::time::Instant;
 use strobe_cluster::kinds::mixed_series::MixedPeriod;
 use strobe_formats::otlp_metrics::{LastPoints, LastStarts, PointClaim, PointStart};
 use strobe_promql::LabelScope;
@@ -26,6 +30,24 @@ pub(super) struct PointClaims {
     peers: PeerClient,
     last_points: LazyLock<LastPoints>,
     last_starts: LazyLock<LastStarts>,
+    /// Since when each obstacle has been met without a break.
+    obstacles: Mutex<BTreeMap<CheckObstacle, Instant>>,
+}
+
+/// What keeps start times from being checked.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) enum CheckObstacle {
+    /// The owners of shards, or the versions of the members, are not known.
+    UnknownCluster,
+    SilentBroker(u64),
+}
+
+/// What the start times of a request show.
+pub(super) struct StartFindings {
+    /// The periods with several processes at once, one for each `job` and `instance`.
+    pub(super) mixed: Vec<MixedPeriod>,
+    /// A broker that should have checked some of them, and may be back soon.
+    pub(super) awaited_broker: Option<u64>,
 }
 
 /// A point, and the `job` and `instance` that it belongs to.
@@ -40,7 +62,18 @@ impl PointClaims {
             peers,
             last_points: LazyLock::new(|| LastPoints::new(SERIES_MAX)),
             last_starts: LazyLock::new(|| LastStarts::new(STARTS_MAX)),
+            obstacles: Mutex::default(),
         }
+    }
+
+    /// Notes whether an obstacle is present. Returns whether it is so recent that senders should retry.
+    pub(super) fn is_worth_retrying(&self, obstacle: CheckObstacle, is_present: bool) -> bool {
+        let mut obstacles = lock(&self.obstacles);
+        if !is_present {
+            obstacles.remove(&obstacle);
+            return false;
+        }
+        elapsed_ms(*obstacles.entry(obstacle).or_insert_with(monotonic)) < RETRY_MS_MAX
     }
 
     /// Returns the entries of the claims that collide, in ascending order.
@@ -89,13 +122,13 @@ impl PointClaims {
         }))
     }
 
-    /// Returns the periods in which `starts` show several processes at once, one for each `job` and `instance`.
+    /// Has each start time checked by the broker that knows its job.
     pub(super) fn find_mixed(
         &self,
         starts: &BTreeMap<[String; 2], Vec<PointStart>>,
         owners: &SeriesOwners,
         scope: &LabelScope,
-    ) -> Vec<MixedPeriod> {
+    ) -> StartFindings {
         let map = owners.shared_map();
         let mut parts: BTreeMap<Option<u64>, Vec<SourcedStart<'_>>> = BTreeMap::new();
         for (source, points) in starts {
@@ -124,8 +157,16 @@ impl PointClaims {
         );
 
         let mut periods = BTreeMap::new();
+        let mut awaited_broker = None;
         for (broker, part) in &parts {
-            let answer = match broker.and_then(|broker| answers.remove(&broker).flatten()) {
+            let response = broker.and_then(|broker| answers.remove(&broker).flatten());
+            if let Some(broker) = *broker
+                && self.is_worth_retrying(CheckObstacle::SilentBroker(broker), response.is_none())
+            {
+                awaited_broker = Some(broker);
+                continue;
+            }
+            let answer = match response {
                 Some(ApiResponse { status: 200, body, .. }) => body,
                 _ => self.answer_starts(&body_of(part)),
             };
@@ -138,7 +179,7 @@ impl PointClaims {
                 periods.entry(found.source).or_insert_with(|| found.period(second_start_ns, scope));
             }
         }
-        periods.into_values().collect()
+        StartFindings { mixed: periods.into_values().collect(), awaited_broker }
     }
 
     /// Checks the start times in a request, and returns the body of the response.
@@ -183,7 +224,9 @@ const STARTS_MAX: usize = 1 << 16;
 /// One shared series shows that a job is mixed, so a large export is checked only in part.
 const STARTS_PER_SOURCE_MAX: usize = 4096;
 /// Longer than the usual intervals between exports.
-const EXPORT_INTERVAL_MS_MAX: i64 = 20 * 60_000;
+pub(super) const EXPORT_INTERVAL_MS_MAX: i64 = 20 * 60_000;
 /// As many as fill half a message.
 const FORWARDED_MAX: usize = MESSAGE_BYTES_MAX / 2 / (2 * size_of::<u64>());
 const WAIT_MS: u64 = 2_000;
+/// OpenTelemetry's SDKs retry an export for 10 s.
+const RETRY_MS_MAX: u64 = 8_000;

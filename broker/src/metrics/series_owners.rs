@@ -154,6 +154,24 @@ impl SeriesOwners {
         WriteOutcome::join(outcomes)
     }
 
+    /// Has one broker of the cluster read a body of events. Returns `None` if this one has to.
+    ///
+    /// That is the owner of the series without `job` and `instance`, which most senders of events write.
+    pub(super) fn pass_events(
+        &self,
+        origin: &WriteOrigin,
+        body: impl FnOnce() -> Vec<u8>,
+    ) -> Option<ApiResponse> {
+        let map = self.shared_map()?;
+        let owner = Some(owner_of(&map, [b"", b""])).filter(|owner| *owner != map.me)?;
+        let bodies = std::iter::once((owner, compress(&body())));
+        match self.forward(PEER_EVENTS_PATH, origin, bodies, || {}).remove(&owner) {
+            // Version 0.1.3 lacks the route.
+            Some(answer) => answer.filter(|answer| answer.status != 404),
+            None => Some(WriteOutcome::failed(WriteError::OwnerSilent(owner)).response()),
+        }
+    }
+
     /// Like [`Self::route`], for what is recorded or scraped. Nobody repeats that, so what an owner fails to store is
     /// stored here.
     pub(super) fn route_unrepeated(
@@ -300,6 +318,7 @@ fn name_owner(mut outcome: WriteOutcome, owner: u64) -> WriteOutcome {
 
 pub(crate) const PEER_WRITE_PATH: &str = "/peer/v1/write";
 pub(crate) const PEER_DELTAS_PATH: &str = "/peer/v1/deltas";
+pub(crate) const PEER_EVENTS_PATH: &str = "/peer/v1/events";
 pub(super) const SOURCE_LABELS: [&str; 2] = ["instance", "job"];
 /// Well within what an owner decodes of one request.
 const RECORDED_AT_ONCE: usize = 5000;

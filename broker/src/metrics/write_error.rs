@@ -28,6 +28,8 @@ pub enum WriteError {
     SeriesRefused { samples: u64, explanation: String },
     #[error("broker {0} is not responding; retry later")]
     OwnerSilent(u64),
+    #[error("this broker is still connecting to its cluster; retry later")]
+    ClusterUnknown,
     /// That broker's own message.
     #[error("{0}")]
     OwnerRefused(String),

@@ -1,6 +1,7 @@
 //! The way to the writer thread for everything but agents' frames, which the network loop submits itself.
 
 use super::aggregation_windows::AggregationWindows;
+use super::deleted_ranges::DeletedRanges;
 use super::delta_totals::{DeltaTotals, read_deltas};
 use super::earlier_totals::EarlierTotals;
 use super::ha_pairs::HaPairs;
@@ -27,7 +28,7 @@ use crate::system::request_memory::REQUEST_MEMORY;
 use crate::system::threads::{StopFlag, lock};
 use std::sync::{Arc, Mutex};
 use strobe_aggregator::rule::AggregationRule;
-use strobe_formats::line_metrics::DecodedLines;
+use strobe_formats::line_metrics::{DecodedLines, RecentPoints};
 use strobe_formats::otlp_metrics::OtlpTranslation;
 
 use std::path::PathBuf;
@@ -37,6 +38,7 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::Duration;
 use strobe_promql::LabelScope;
 use strobe_store::{Durability, EndedSeries, HostSample, RemoteSeries, SampleBatch, StoreError};
+use xxhash_rust::xxh3::xxh3_64;
 
 /// Sends commands to the writer thread, and waits for their results.
 #[derive(Debug)]
@@ -57,6 +59,8 @@ pub(crate) struct WriteService {
     pub(super) point_claims: PointClaims,
     delta_totals: Mutex<DeltaTotals>,
     pub(crate) lines: LineCounts,
+    pub(super) recent_points: RecentPoints,
+    pub(crate) deleted: DeletedRanges,
     pub(crate) aggregation: AggregationWindows,
     /// The `User-Agent` of this cluster's outputs.
     pub(crate) output_agent: Mutex<String>,
@@ -84,6 +88,8 @@ impl WriteService {
             pairs: HaPairs::new(parts),
             scraped: ScrapeBuffer::default(),
             lines: LineCounts::default(),
+            recent_points: RecentPoints::new(wall_ms()),
+            deleted: DeletedRanges::default(),
             aggregation: AggregationWindows::new(aggregations),
             output_agent: Mutex::default(),
             otlp_rejected: AtomicU64::new(0),
@@ -203,15 +209,21 @@ impl WriteService {
         }
 
         let mut memory = REQUEST_MEMORY.lease();
-        let AdmittedWrite { batch, tally } = match self.intake.read(message, origin, &mut memory) {
-            Ok(read) => read,
-            Err(IntakeError::Body(why)) => return WriteOutcome::malformed(why),
-            Err(IntakeError::Busy(why)) => return WriteOutcome::failed(why),
-        };
+        let AdmittedWrite { mut batch, tally } =
+            match self.intake.read(message, origin, &mut memory) {
+                Ok(read) => read,
+                Err(IntakeError::Body(why)) => return WriteOutcome::malformed(why),
+                Err(IntakeError::Busy(why)) => return WriteOutcome::failed(why),
+            };
 
         // A sender does not repeat a request after a 400, so a failure of the store must win over it.
-        let outcome = count_refused(&self.intake.store, &tally);
+        let message_hash = xxh3_64(message);
+        let deleted = self.deleted.admit(&mut batch, message_hash);
+        let outcome = WriteOutcome::join([count_refused(&self.intake.store, &tally), deleted]);
         let mut stored = self.store_batch(self.aggregation.divert(batch));
+        if stored.is_ok() {
+            self.deleted.note_stored(message_hash);
+        }
 
         // Rules have nobody to acknowledge to, and must go on without a partner.
         if !matches!(origin.sender, SeriesSender::Rules) {

@@ -66,7 +66,7 @@ impl ConfigPreviewService {
         }
         out += &self.describe_brokers(draft, is_now);
         if let Some(until_ms) = wait_until_ms.filter(|_| is_now) {
-            out += &match draft.text == draft.versions.in_force.text {
+            out += &match draft.is_unchanged() {
                 true => "this ends the waits of all earlier changes of a retention, and deletes at once; a rollback cannot restore that\n".to_owned(),
                 false => format!(
                     "what an earlier retention keeps still stays until {}; `strobe store resume-expiry` ends that wait on a broker\n",

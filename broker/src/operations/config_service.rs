@@ -9,6 +9,7 @@ use super::health_service::HealthService;
 use crate::alerting::document_service::DocumentService;
 use crate::cluster::ConfigVersions;
 use crate::cluster::run::PlaneHandle;
+use crate::copies::status::NOT_WITH_REDIS;
 use crate::hosts::host_service::HostService;
 use crate::hosts::version_service::RunningVersionService;
 use crate::http::error::ServiceError;
@@ -101,7 +102,8 @@ impl ConfigService {
         }
 
         let values = after.of_brokers();
-        if let Some(why) = self.health.copies.why_off()
+        let redis_obstacle = self.redis.is_attached().then_some(NOT_WITH_REDIS);
+        if let Some(why) = redis_obstacle.or_else(|| self.health.copies.why_off())
             && values.iter().any(|(key, value)| key == DURABILITY && value == WAL_PEER)
         {
             return Err(ServiceError::invalid(format!(
@@ -259,13 +261,18 @@ impl ConfigDraft {
             )));
         }
 
-        if self.text == in_force.text {
+        if self.is_unchanged() {
             return Err(ServiceError::refused(format!(
                 "this is identical to the active version {}",
                 in_force.number
             )));
         }
         Ok(())
+    }
+
+    /// Returns whether it has the text of the version in force. `config show` may have added a newline to that.
+    pub(crate) fn is_unchanged(&self) -> bool {
+        self.text.trim_end() == self.versions.in_force.text.trim_end()
     }
 
     fn affects_brokers(&self) -> bool {

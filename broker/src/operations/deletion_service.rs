@@ -3,8 +3,9 @@
 use super::health_service::HealthService;
 use super::vitals::VitalsReport;
 use crate::http::error::ServiceError;
+use crate::metrics::deleted_ranges::ListedDeletion;
 use crate::parts::BrokerParts;
-use crate::storage::deleted_series::parse;
+use crate::storage::deleted_series::{in_force, parse};
 use crate::system::clock::{monotonic, wall_ms};
 use crate::system::threads::lock;
 use std::collections::BTreeMap;
@@ -19,8 +20,15 @@ use strobe_store::{CompiledMatcher, TimeRange};
 pub(crate) struct DeletionService {
     pub(super) parts: BrokerParts,
     pub(super) health: Arc<HealthService>,
-    /// What the store was last given.
-    pub(super) applied: Mutex<Option<Vec<DeletionRecord>>>,
+    pub(super) applied: Mutex<AppliedDeletions>,
+}
+
+/// What the store's list was last made from.
+#[derive(Debug, Default)]
+pub(super) struct AppliedDeletions {
+    records: Option<Vec<DeletionRecord>>,
+    /// The id of the newest deletion of log lines.
+    log_deletion: Option<String>,
 }
 
 /// A deletion, and the brokers that may still have its samples in their files.
@@ -46,6 +54,7 @@ impl DeletionService {
             selectors,
             start_ms: range.start_ms,
             end_ms: range.end_ms.min(wall_ms()),
+            yields_to_writes: !self.parts.store.has_older_peers(),
         };
         if record.end_ms < record.start_ms {
             return Err(ServiceError::invalid("the start must be before the end, and in the past"));
@@ -55,12 +64,32 @@ impl DeletionService {
         matchers
             .try_for_each(|it| CompiledMatcher::new(it).map(drop))
             .map_err(ServiceError::invalid)?;
-        self.propose(&record)
+        self.propose(&record)?;
+
+        // A broker that has not heard of it yet would accept the next write, and then delete that too.
+        let deadline = monotonic() + SPREAD_WAIT;
+        let is_unaware = |report: &VitalsReport| !report.listed_deletions.contains(&id);
+        while record.yields_to_writes
+            && monotonic() < deadline
+            && self.reports().is_ok_and(|reports| reports.values().flatten().any(is_unaware))
+        {
+            std::thread::park_timeout(CLEAN_POLL);
+        }
+        Ok(())
     }
 
     /// Ends the present deletions, once no broker has their samples.
     pub(super) fn clean(&self) -> Result<(), ServiceError> {
         let ids = Vec::from_iter(self.confirmed()?.iter().map(|it| it.id));
+        self.end(&ids)
+    }
+
+    /// Ends the deletions that a write is waiting for, or was refused for.
+    pub(super) fn end_awaited(&self) -> Result<(), ServiceError> {
+        self.end(&self.health.writes.deleted.awaited())
+    }
+
+    fn end(&self, ids: &[u64]) -> Result<(), ServiceError> {
         if ids.is_empty() {
             return Ok(());
         }
@@ -101,18 +130,28 @@ impl DeletionService {
     pub(super) fn follow(&self) -> Result<(), ServiceError> {
         let mut applied = lock(&self.applied);
         let known = self.parts.plane.read(DeletionRecord::all)?;
-        if applied.as_ref() == Some(&known) || known.is_empty() && !self.parts.store.has_deletions()
-        {
+        let log_deletion = self.parts.logs.deletions().pop().map(|status| status.deletion.id);
+        let has_records = applied.records.as_ref() == Some(&known)
+            || known.is_empty() && !self.parts.store.has_deletions();
+        if has_records && applied.log_deletion == log_deletion {
             return Ok(());
         }
 
         // A broker that catches up passes through old states, whose deletions may have ended since.
-        let records = self.confirmed()?;
-        let requests = records.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
+        let records = if has_records { known } else { self.confirmed()? };
+        let requests = in_force(&records, &self.parts.logs)?;
         if let Err(why) = self.parts.store.set_deletions(&requests) {
             log::warn!("the list of deleted series is not saved in the store: {why}");
         }
-        *applied = Some(records);
+
+        // With Redis, no deletion can end.
+        let can_end = !self.health.redis.is_attached();
+        let listed = records.iter().zip(requests).map(|(record, request)| ListedDeletion {
+            request,
+            yields_to_writes: record.yields_to_writes && can_end,
+        });
+        self.health.writes.deleted.set(&listed.collect::<Vec<_>>());
+        *applied = AppliedDeletions { records: Some(records), log_deletion };
         Ok(())
     }
 
@@ -179,4 +218,5 @@ fn lagging(
 }
 
 const CLEAN_WAIT: Duration = Duration::from_secs(15);
+const SPREAD_WAIT: Duration = Duration::from_secs(3);
 const CLEAN_POLL: Duration = Duration::from_millis(200);

@@ -191,6 +191,7 @@ impl HealthService {
                 .bucket
                 .as_ref()
                 .map_or_else(|| self.stranded_history.clone(), |it| it.status().trouble()),
+            listed_deletions: self.writes.deleted.listed(),
             purged_deletions: self.store.purged_deletions(),
             log_archive_lag_s: archive.lag_s,
             has_unarchived_logs: lock(&self.unarchived_logs)

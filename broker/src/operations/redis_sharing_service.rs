@@ -57,7 +57,7 @@ impl RedisSharingService {
         let all_have_it = self.offer_to_peers(store, &mut lines);
         if self.plane.read(CopyTable::of).is_ok_and(|table| table.count > 1) {
             lines.push(
-                "Redis takes the place of the copies on other brokers, which are removed."
+                "Redis now keeps the sealed samples. The copies on other brokers keep the logs and the newest samples."
                     .to_owned(),
             );
         }

@@ -100,6 +100,8 @@ pub(crate) struct VitalsReport {
     pub(crate) discovery_troubles: Vec<String>,
     /// What is wrong with its archive.
     pub(crate) archive_trouble: Option<String>,
+    /// The deletions of series that it knows of.
+    pub(crate) listed_deletions: Vec<u64>,
     /// The deletions of series that are in force, and whose samples are in none of its files.
     pub(crate) purged_deletions: Vec<u64>,
     /// How long the oldest line that the MySQL archive lacks has waited.

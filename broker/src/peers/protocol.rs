@@ -32,8 +32,6 @@ pub(crate) const FORWARD_PATH: &str = "/peer/v1/forward";
 pub(crate) const LOG_QUERY_PATH: &str = "/peer/v1/logs/query";
 /// The same, for the polls of a tail, which must not wait behind scans.
 pub(crate) const LOG_TAIL_PATH: &str = "/peer/v1/logs/tail";
-/// The requests that a copy can answer.
-pub(super) const STORED_DATA_PATHS: [&str; 2] = [PATH, LOG_QUERY_PATH];
 /// Like [`PATH`], for a copy that the broker holds. The body begins with that copy's id.
 pub(crate) const COPY_PAGE_PATH: &str = "/peer/v1/copies/page";
 /// The same for [`LOG_QUERY_PATH`].

@@ -1,7 +1,7 @@
 //! Fetches, page by page, what the other brokers have of a query's selection.
 
 use super::client::PeerClient;
-use super::protocol::{PATH, STORED_DATA_PATHS};
+use super::protocol::PATH;
 use super::question::SampleQuestion;
 use super::round::{MemberReply, PeerWatch, RequestRound, SILENCE_MS};
 use super::stand_ins::DataLocations;
@@ -115,7 +115,7 @@ impl PeerQuery {
 
     /// Returns the addresses of those to ask, by id. For stored data, that includes removed brokers whose copies answer.
     pub(crate) fn brokers_for(&self, path: &str) -> BTreeMap<u64, String> {
-        let copied = self.locations.stand_ins.keys().filter(|_| STORED_DATA_PATHS.contains(&path));
+        let copied = self.locations.stand_ins.keys().filter(|_| self.locations.can_answer(path));
         copied.map(|id| (*id, "removed".to_owned())).chain(self.client.members()).collect()
     }
 
@@ -231,7 +231,7 @@ impl PeerQuery {
             self.silent().insert(id);
             self.client.count_silent();
             let address = members.get(&id).cloned().unwrap_or_default();
-            on_failure(NamedBroker { id, address }, &self.locations.explain(id, why));
+            on_failure(NamedBroker { id, address }, &self.locations.explain(path, id, why));
         };
 
         // A member that has failed once is skipped, or every selector of the query would wait for it again.

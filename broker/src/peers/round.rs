@@ -2,7 +2,7 @@
 //! Those still open at the end are given up.
 
 use super::client::PeerClient;
-use super::protocol::{PING_PATH, STORED_DATA_PATHS};
+use super::protocol::PING_PATH;
 use super::stand_ins::{DataLocations, StandInRoute};
 use super::{COPY_LOG_QUERY_PATH, COPY_PAGE_PATH, PATH};
 use crate::system::clock::{elapsed_ms, monotonic};
@@ -96,7 +96,7 @@ impl<'a> RequestRound<'a> {
 
     /// Has copies answer for the members that are down, if the requests are about stored data.
     pub(super) fn with_stand_ins(mut self, locations: &Arc<DataLocations>) -> Self {
-        if STORED_DATA_PATHS.contains(&self.path) {
+        if locations.can_answer(self.path) {
             self.locations = Arc::clone(locations);
             self.routes.clone_from(&locations.stand_ins);
         }

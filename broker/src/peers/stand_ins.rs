@@ -3,6 +3,7 @@
 //! A query keeps one [`DataLocations`] from its start to its end, so exactly one broker answers for each member. Only
 //! for a member that stops just then may it turn to a copy that came into use later.
 
+use super::protocol::{LOG_QUERY_PATH, PATH};
 use crate::system::threads::lock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -15,6 +16,8 @@ use strobe_wire::utc::rfc3339;
 pub(crate) struct DataLocations {
     /// Whether they come from a state in which this broker is a member. An earlier one may lack a removed broker's copy.
     pub(crate) is_since_join: bool,
+    /// Whether copies have no samples, because those are in Redis.
+    pub(crate) has_only_logs: bool,
     /// By the broker that is down, or removed and not yet recovered.
     pub(crate) stand_ins: BTreeMap<u64, StandInRoute>,
     /// The members whose departure would be a removal. The list of members may show it before `recovering` does.
@@ -51,6 +54,11 @@ impl DataLocations {
             && self.staying.is_empty()
             && self.recovering.is_empty()
             && self.losses.is_empty()
+    }
+
+    /// Returns whether a copy can answer the requests to this path.
+    pub(super) fn can_answer(&self, path: &str) -> bool {
+        path == LOG_QUERY_PATH || path == PATH && !self.has_only_logs
     }
 
     /// Returns the same without the gaps that are only a lost broker's last second, once its failover has settled.
@@ -95,8 +103,8 @@ Some(Note::BrokerMissing { broker, why })
     }
 
     /// Turns a phrase about the answerer into one that follows the member's name.
-    pub(crate) fn explain(&self, member: u64, why: &str) -> String {
-        match self.stand_ins.get(&member) {
+    pub(crate) fn explain(&self, path: &str, member: u64, why: &str) -> String {
+        match self.stand_ins.get(&member).filter(|_| self.can_answer(path)) {
             Some(route) => {
                 format!("is not connected, and its copy on broker {} {why}", route.holder)
             }

@@ -33,6 +33,11 @@ impl DurabilityClasses {
         mine.map_or(self.usual, |(_, class)| *class)
     }
 
+    /// Returns whether every row is acknowledged only once Redis has it.
+    pub(crate) fn all_are_copied(&self) -> bool {
+        self.usual.is_copied() && self.some.iter().all(|(_, class)| class.is_copied())
+    }
+
     /// Returns whether any host's rows may have to be copied to Redis.
     pub(crate) fn any_is_copied(&self) -> bool {
         self.usual.is_copied() || self.some.iter().any(|(_, class)| class.is_copied())

@@ -171,6 +171,8 @@ pub(super) const JOB_OPTIONS: [&str; 4] = ["every", "cron", "zone", "grace"];
 const CRON_FIELDS: usize = 5;
 const GRACE_MS: i64 = 3_600_000;
 const DAY_MS: u64 = 86_400_000;
+/// Has the name of a job as it was typed, where that differs from the name in its label `check`.
+pub(crate) const TITLE_LABEL: &str = "job_title";
 const NAME_BYTES_MAX: usize = 100;
 /// A quick job on a machine whose clock is ahead reports just before it is due.
 const CLOCK_LEAD_S: i64 = 10;

@@ -1,7 +1,9 @@
 //! Turns the replicated deletions of series into what a store takes.
 
+use super::deleted_patterns::pattern_deletions;
 use crate::http::error::ServiceError;
 use strobe_cluster::kinds::deletions::DeletionRecord;
+use strobe_log_store::LogStore;
 use strobe_store::{SeriesDeletion, Store, TimeRange};
 
 pub(crate) fn parse(record: &DeletionRecord) -> Result<SeriesDeletion, ServiceError> {
@@ -14,13 +16,18 @@ pub(crate) fn parse(record: &DeletionRecord) -> Result<SeriesDeletion, ServiceEr
     })
 }
 
-/// Hides the deleted series in the store of a copy, whose own list is as old as its last contact with its origin.
-pub(crate) fn hide_in_copy(records: &[DeletionRecord], copy: &Store) -> Result<(), ServiceError> {
-    let requests = records.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
+/// Returns a store's list: the requested deletions, and those that follow from deleted lines.
+pub(crate) fn in_force(
+    records: &[DeletionRecord],
+    logs: &LogStore,
+) -> Result<Vec<SeriesDeletion>, ServiceError> {
+    records.iter().map(parse).chain(pattern_deletions(logs).into_iter().map(Ok)).collect()
+}
 
+/// Hides the deleted series in the store of a copy, whose own list is as old as its last contact with its origin.
+pub(crate) fn hide_in_copy(requests: &[SeriesDeletion], copy: &Store) {
     // The list holds even if it is not saved, and the clone does not outlive this process.
-    if let Err(why) = copy.set_deletions(&requests) {
+    if let Err(why) = copy.set_deletions(requests) {
         log::debug!("the list of deleted series is not saved in a copy: {why}");
     }
-    Ok(())
 }

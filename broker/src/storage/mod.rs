@@ -2,6 +2,7 @@
 
 pub(crate) mod bucket;
 pub(crate) mod copy_gate;
+pub(crate) mod deleted_patterns;
 pub(crate) mod deleted_series;
 pub(crate) mod encryption;
 pub(crate) mod encryption_service;

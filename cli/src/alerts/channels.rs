@@ -60,6 +60,10 @@ pub(super) fn list(args: &ListingArgs) -> Result<String, CliError> {
         if unrouted > 0 && !rows.is_empty() {
             lines
                 .push(format!("Warning: firing alerts that match no channel's filter: {unrouted}"));
+            for alert in &answer.unrouted {
+                let labels = strobe_rules::labels::LabelSet(alert.labels.clone());
+                lines.push(format!("  {}", foreign::line(&labels.to_string())));
+            }
         }
         lines.join("\n")
     })

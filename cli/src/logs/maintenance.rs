@@ -101,5 +101,5 @@ fn confirm(question: &str) -> Result<(), CliError> {
 
 const COMPACT_PATH: &str = "/api/strobe/v1/logs/compact";
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-const DERIVED_TEXT: &str = "note: text that was copied from these lines stays in the labels of stored metrics (such as \
-     `pattern`), in alerts and their history, and in backups; see docs/logs/retention.md";
+const DERIVED_TEXT: &str = "note: text that was copied from these lines stays in labels that your own pipelines and \
+     rules have made, in notifications, and in backups; see docs/logs/retention.md";

@@ -12,8 +12,8 @@ use strobe_broker::answers::{CompiledRule, SavedRuleFile};
 use strobe_rules::default_rules::default_rule_names;
 
 #[derive(Debug, clap::Args)]
-#[command(group = ArgGroup::new("subject").required(true).args(["watch", "container", "service"]))]
-#[command(group = ArgGroup::new("limit").args(["above", "below"]).conflicts_with_all(["container", "service"]))]
+#[command(group = ArgGroup::new("subject").required(true).args(["watch", "container", "service", "process", "port"]))]
+#[command(group = ArgGroup::new("limit").args(["above", "below"]).conflicts_with_all(STOPPED_KINDS))]
 pub(crate) struct NewRuleArgs {
     /// The name of its alerts, such as DiskAbove80.
     name: String,
@@ -33,16 +33,22 @@ pub(crate) struct NewRuleArgs {
     /// Alert when this systemd service is not active. Needs the collector `systemd`.
     #[arg(long, value_name = "NAME")]
     service: Option<String>,
-    /// Only on this host. May be repeated. Defaults to all, or to those on which the container or service runs now.
+    /// Alert when no process of this name runs. The name is that of its systemd unit, if it has one.
+    #[arg(long, value_name = "NAME")]
+    process: Option<String>,
+    /// Alert when nothing listens on this TCP port.
+    #[arg(long, value_name = "NUMBER")]
+    port: Option<u16>,
+    /// Only on this host. May be repeated. Defaults to all, or to those that have the container, service, process or port now.
     #[arg(long, value_parser = crate::typed_values::parse_name_list)]
     host: Vec<String>,
     /// Not on this host. May be repeated.
     #[arg(long, value_name = "HOST", value_parser = crate::typed_values::parse_name_list)]
     except: Vec<String>,
     /// Only series that match, such as site=berlin or 'mountpoint!=/boot'. May be repeated.
-    #[arg(long = "where", value_name = "MATCHER", conflicts_with_all = ["container", "service"])]
+    #[arg(long = "where", value_name = "MATCHER", conflicts_with_all = STOPPED_KINDS)]
     matchers: Vec<String>,
-    /// How long the condition must hold. Defaults to 5m, or 1m for a container or service.
+    /// How long the condition must hold. Defaults to 5m with --watch, and otherwise to 1m.
     #[arg(long = "for", value_name = "DURATION")]
     duration: Option<String>,
     /// The severity of its alerts, such as critical.
@@ -118,35 +124,48 @@ fn threshold_rule(args: &NewRuleArgs, quantity: &str) -> Result<Value, CliError>
 }
 
 fn stopped_rule(args: &NewRuleArgs) -> Result<Value, CliError> {
-    let kind = if args.container.is_some() { "container" } else { "service" };
-    let name = args.container.as_deref().or(args.service.as_deref()).unwrap_or_default();
+    let port = args.port.map(|port| port.to_string());
+    let names = [&args.container, &args.service, &args.process, &port];
+    let mut given = STOPPED_KINDS.into_iter().zip(names);
+    let given = given.find_map(|(kind, name)| Some((kind, name.as_deref()?)));
+    let (kind, name) = given.expect("the group `subject` requires one");
 
     let mut hosts = listed_names(&args.host);
     if hosts.is_empty() {
         let active = |unit: &str| {
             format!(r#"node_systemd_unit_state{{name={}, state="active"}} == 1"#, json!(unit))
         };
-        let running = match args.container {
-            Some(_) => format!("container_last_seen{{name={}}}", json!(name)),
-            None => format!("{} or {}", active(name), active(&format!("{name}.service"))),
+        let running = match kind {
+            "container" => format!("container_last_seen{{name={}}}", json!(name)),
+            "process" => format!("strobe_service_processes{{service={}}}", json!(name)),
+            "port" => format!("strobe_service_listener{{port={}}}", json!(name)),
+            _ => format!("{} or {}", active(name), active(&format!("{name}.service"))),
         };
         hosts = hosts_with(&args.to, &running)?;
     }
     hosts.retain(|host| !listed_names(&args.except).contains(host));
     if hosts.is_empty() {
-        let collector = if args.container.is_some() { "container" } else { "systemd" };
+        let advice = match kind {
+            "container" => "check its name and that agents have --collector.container",
+            "service" => "check its name and that agents have --collector.systemd",
+            "process" => "see the names with `strobe query strobe_service_processes`",
+            _ => "a new port is listed within 2 minutes",
+        };
+        let subject = if kind == "port" { "an open" } else { "a running" };
         return Err(CliError::usage(format!(
-            "no host reports a running {kind} {name:?}; check its name and that agents have --collector.{collector}, or give --host"
+            "no host reports {subject} {kind} {name:?}; {advice}, or give --host"
         )));
     }
 
     // Braces would begin an action of the template.
     let shown = name.replace(['{', '}'], "");
+    let fault = if kind == "port" { "is not open" } else { "is not running" };
     Ok(json!({
         "stopped": { kind: name, "hosts": hosts },
         "for": args.duration.as_deref().unwrap_or("1m"),
-        "annotations": { "summary": format!("The {kind} {shown} is not running on {{{{ $labels.instance }}}}") },
+        "annotations": { "summary": format!("The {kind} {shown} {fault} on {{{{ $labels.instance }}}}") },
     }))
 }
 
+const STOPPED_KINDS: [&str; 4] = ["container", "service", "process", "port"];
 const PLACE: &str = "{{ with $labels.instance }} on {{ . }}{{ end }}{{ with or $labels.mountpoint $labels.device }} ({{ . }}){{ end }}";

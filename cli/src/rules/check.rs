@@ -1,10 +1,14 @@
 //! `strobe rules check`, and the reading of the files that a command names.
 
+use super::apply::post;
+use crate::ask::BrokerTarget;
 use crate::error::CliError;
 use crate::output::{complain, print};
+use serde_json::json;
 use std::collections::BTreeMap;
 use std::io::Read;
 use std::path::{Path, PathBuf};
+use strobe_broker::answers::CompiledRule;
 use strobe_broker::{TenantFolders, loki_rule_paths};
 use strobe_rules::log_rules::mark_as_lokis;
 use strobe_rules::rule_file::{FILE_BYTES_MAX, RuleFile, check_together};
@@ -21,6 +25,8 @@ pub(crate) struct RuleCheckArgs {
     expressions: bool,
     #[command(flatten)]
     dialect: RuleDialect,
+    #[command(flatten)]
+    to: BrokerTarget,
 }
 
 /// Whose rule files a command reads.
@@ -39,8 +45,9 @@ pub(super) struct CheckedRuleFile {
 }
 
 pub(super) fn run(args: &RuleCheckArgs) -> Result<(), CliError> {
-    let files: Vec<_> =
-        read_all(&args.files, args.dialect)?.into_iter().map(|file| file.parsed).collect();
+    let checked = read_all(&args.files, args.dialect)?;
+    let blind_rules = blind_rules(&args.to, &checked);
+    let files: Vec<_> = checked.into_iter().map(|file| file.parsed).collect();
     for file in &files {
         print(&format!("{}: {}", foreign::line(&file.name), contents(file)));
         for rule in file.rules().filter(|_| args.expressions) {
@@ -48,10 +55,40 @@ pub(super) fn run(args: &RuleCheckArgs) -> Result<(), CliError> {
         }
     }
 
-    for warning in files.iter().flat_map(|file| &file.warnings).chain(&check_together(&files)) {
+    let warnings = files.iter().flat_map(|file| &file.warnings);
+    for warning in warnings.chain(&check_together(&files)).chain(&blind_rules) {
         complain(&format!("warning: {warning}"));
     }
-    Ok(())
+
+    // A broker only warns of this, since earlier versions have loaded such files.
+    let mut rules = files.iter().flat_map(RuleFile::rules);
+    match rules.find(|rule| rule.impossible_end_reason().is_some()) {
+        Some(rule) => Err(CliError::Unsuccessful(format!(
+            "the `ends_when` of {} can never end an alert",
+            foreign::line(&rule.name)
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// Asks a running broker which rules cannot fire on its data. The command also works without one.
+fn blind_rules(to: &BrokerTarget, files: &[CheckedRuleFile]) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for file in files.iter().filter(|file| file.parsed.rules().next().is_some()) {
+        match post::<CompiledRule>(to, "compile", &json!({ "yaml": file.text })) {
+            Ok(answer) => {
+                let name = &file.parsed.name;
+                warnings.extend(answer.blind_rules.iter().map(|why| format!("{name}: {why}")));
+            }
+            Err(why) => {
+                let is_named = to.dir.is_some() || to.url.is_some();
+                warnings
+                    .extend(is_named.then(|| format!("the rules were not tried on data: {why}")));
+                break;
+            }
+        }
+    }
+    warnings
 }
 
 /// Reads and parses files. The faults of all of them are printed before this fails.

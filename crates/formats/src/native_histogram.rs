@@ -45,9 +45,9 @@ pub struct HistogramBucket {
 /// Where a bucket's bounds come from.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum BucketScale {
-    /// One bound is 2^(`eighths` / 8) times the other.
+    /// One bound is 2^(`width` / 256) times the other.
     Exponential {
-        eighths: u8,
+        width: u16,
     },
     Zero,
     Custom,
@@ -137,10 +137,14 @@ impl NativeHistogram {
         self.count += other.count;
         self.sum += other.sum;
         self.buckets.extend(&other.buckets);
-        let eighths = self.buckets.iter().filter_map(HistogramBucket::eighths).max().unwrap_or(1);
-        self.buckets.iter_mut().for_each(|bucket| bucket.widen(eighths));
-        self.sort();
+        self.widen(self.buckets.iter().filter_map(HistogramBucket::width).max().unwrap_or(1));
         Ok(())
+    }
+
+    /// Lowers its resolution to that of buckets of this width.
+    pub(crate) fn widen(&mut self, width: u16) {
+        self.buckets.iter_mut().for_each(|bucket| bucket.widen(width));
+        self.sort();
     }
 
     /// Multiplies all counts and the sum.
@@ -195,7 +199,7 @@ impl HistogramPart {
             Some(_) => BucketScale::Custom,
             None if lower <= 0.0 && upper >= 0.0 => BucketScale::Zero,
             None => BucketScale::Exponential {
-                eighths: layout::eighths_of(upper / lower).unsigned_abs().try_into().ok()?,
+                width: layout::steps_of(upper / lower).unsigned_abs().try_into().ok()?,
             },
         };
         Some(Self::Bucket(HistogramBucket { lower, upper, scale, count: 0.0 }))
@@ -270,6 +274,16 @@ mod tests {
     fn labels_are_the_bounds() {
         let labels = Vec::from_iter(observed(1, &[-3.0, 1.0]).parts().map(|it| it.to_string()));
         assert_eq!(labels, ["count", "sum", "-4...-2.82842712474619", "0.7071067811865475...1"]);
+    }
+
+    #[test]
+    fn a_fine_scale_is_kept_unless_it_makes_too_many_buckets() {
+        let ratio =
+            |histogram: NativeHistogram| histogram.buckets[0].upper / histogram.buckets[0].lower;
+        assert!((ratio(observed(20, &[0.257])) - (1.0_f64 / 256.0).exp2()).abs() < 1e-12);
+
+        let spread = Vec::from_iter((0..3000).map(|step| (f64::from(step) / 256.0 + 1e-9).exp2()));
+        assert_eq!(observed(8, &spread), observed(6, &spread));
     }
 
     #[test]

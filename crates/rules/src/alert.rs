@@ -45,3 +45,6 @@ impl ReportedAlert {
         self.ends_ms.is_some_and(|ends_ms| ends_ms <= now_ms)
     }
 }
+
+/// The annotation that says why an alert has ended, if not because its condition has.
+pub const RESOLUTION: &str = "resolution";

@@ -1,8 +1,9 @@
 //! One message for one channel, and what came of sending it. A channel is one way out of a receiver.
 
 use crate::alert::ReportedAlert;
-use crate::labels::LabelSet;
+use crate::labels::{LabelFingerprint, LabelSet};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
@@ -38,6 +39,24 @@ pub struct NotificationContext {
     pub(crate) reason: NotificationReason,
     /// The `labels` of the route, as templates.
     pub(crate) route_labels: LabelSet,
+    /// What stood out when its alerts began. Only the default message shows it.
+    pub causes: BTreeMap<LabelFingerprint, AlertCause>,
+}
+
+/// What may explain an alert. Each part may be empty.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct AlertCause {
+    /// One sentence for each process or error pattern, the most likely first.
+    pub findings: Vec<String>,
+    /// "What changed?" for the alert's host and time.
+    #[serde(rename = "changesURL")]
+    pub changes_url: String,
+    /// The last lines that a failed job has reported.
+    pub job_output: Vec<String>,
+    /// The page of that job.
+    #[serde(rename = "jobURL")]
+    pub job_url: String,
 }
 
 /// Why a notification is sent. The most important comes first.
@@ -78,6 +97,12 @@ pub enum DeliveryStatus {
 }
 
 impl NotificationContext {
+    /// Returns whether the message is the first to tell of some alert.
+    #[must_use]
+    pub fn has_new_alerts(&self) -> bool {
+        matches!(self.reason, NotificationReason::First | NotificationReason::NewAlerts)
+    }
+
     /// Returns the reason in the words of Alertmanager's `notification_reason`.
     #[must_use]
     pub fn reason(&self) -> &'static str {

@@ -37,7 +37,7 @@ test("InfluxDB's client imports a file through a separate strobe-viz", async (t)
     "air_degrees{db=home,room=a b} 21.5",
     "air_open{db=home,room=a b} 1",
   ]);
-  assert.equal(await ownMetric(strobe, "influx_strings_skipped_total"), 1);
+  assert.equal(await ownMetric(strobe, "influx_strings_skipped_total"), 0);
 });
 
 test("bad lines, label rights and series limits cost only their own samples", async () => {

@@ -1,15 +1,20 @@
 // The table of drills. docs/alerts/drills.md lists the same rows for operators.
 
+import { CAUSE_ROWS } from "./rows/causes.mjs";
 import { CERTIFICATE_ROWS } from "./rows/certificates.mjs";
 import { CLOCK_ROWS } from "./rows/clocks.mjs";
 import { CLUSTER_ROWS } from "./rows/cluster.mjs";
+import { DATABASE_ROWS } from "./rows/databases.mjs";
 import { DELIVERY_ROWS } from "./rows/delivery.mjs";
 import { HOST_ROWS } from "./rows/hosts.mjs";
 import { JOB_ROWS } from "./rows/jobs.mjs";
+import { LIMIT_ROWS } from "./rows/limits.mjs";
 import { MOUNT_ROWS } from "./rows/mounts.mjs";
 import { NETWORK_ROWS } from "./rows/networks.mjs";
+import { REPLICATION_ROWS } from "./rows/replication.mjs";
 import { SERVICE_ROWS } from "./rows/services.mjs";
 import { STORAGE_ROWS } from "./rows/storage.mjs";
+import { WEB_SERVER_ROWS } from "./rows/web-servers.mjs";
 
 /**
  * @typedef {object} Row
@@ -45,6 +50,11 @@ export const TABLE = [
   ...MOUNT_ROWS,
   ...NETWORK_ROWS,
   ...SERVICE_ROWS,
+  ...DATABASE_ROWS,
+  ...REPLICATION_ROWS,
+  ...LIMIT_ROWS,
+  ...WEB_SERVER_ROWS,
   ...CERTIFICATE_ROWS,
   ...JOB_ROWS,
+  ...CAUSE_ROWS,
 ];

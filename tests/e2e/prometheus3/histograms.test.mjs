@@ -46,12 +46,13 @@ for (const [protocol, { cases, send }] of Object.entries(PROTOCOLS)) {
     });
   }
 
-  test(`${protocol}: a finer schema is lowered to 3`, async () => {
+  test(`${protocol}: a fine schema is kept`, async () => {
     const name = `${protocol}_fine`;
     const series = (schema) => histogramSeries(name, (at) => ({ schema, factor: (at % 3) - 1 }));
-    await write(prometheus, series(3), 2);
+    await write(prometheus, series(6), 2);
     await send(strobe, series(6));
-    await assertSameData({ strobe, prometheus }, [name], HISTOGRAM_TIMES);
+    const quantiles = [0.5, 0.99].map((share) => `histogram_quantile(${share}, ${name})`);
+    await assertSameData({ strobe, prometheus }, [name, ...quantiles], HISTOGRAM_TIMES);
   });
 }
 

@@ -90,7 +90,7 @@ test("a restarted process keeps its series, and deltas still add up", async () =
   assert.deepEqual(await seriesOf("deltas", 4), ["orders_total{} 15"]);
 });
 
-test("processes that say nothing about themselves make the answers about their series warn", async () => {
+test("processes that say nothing about themselves are told apart by their starts, with a warning for that time", async () => {
   const sendUnnamed = (broker, job, from, at) => {
     const counted = point(minute(at), { startTimeUnixNano: `${minute(0) + from}000000`, asDouble: from });
     return exportMetrics(broker, { "service.name": job }, [counter("visits", [counted])]);
@@ -121,6 +121,7 @@ test("processes that say nothing about themselves make the answers about their s
     ]) {
       assert.equal(await warns(broker, expression, when), wanted, expression);
     }
+    assert.deepEqual(await values(broker, 'sum(visits_total{job="twins"})', instant(minute(24))), [3]);
   }
 });
 

@@ -30,7 +30,11 @@ impl Process {
     #[must_use]
     pub fn start_with(program: &str, env: &[(&str, &str)], args: &[&str]) -> Self {
         let mut command = Command::new(binary(program));
-        command.args(args).env_remove("STROBE_DIR").envs(env.iter().copied());
+        command
+            .args(args)
+            .env_remove("STROBE_DIR")
+            .env("STROBE_FIND_SERVICES", "false")
+            .envs(env.iter().copied());
         Self::spawn(command.stdout(Stdio::piped()))
     }
 
@@ -142,7 +146,12 @@ impl Process {
         words.nth(1).and_then(|kib| kib.parse().ok()).expect("Linux reports it")
     }
 
-    fn pid(&self) -> Pid {
+    /// Returns its process id.
+    ///
+    /// # Panics
+    /// Never on Linux.
+    #[must_use]
+    pub fn pid(&self) -> Pid {
         Pid::from_raw(i32::try_from(self.child.id()).expect("a pid fits i32"))
     }
 }

@@ -325,6 +325,45 @@ fn timestamps_reach_the_store() {
     assert_eq!(host.times_ms("pushed"), [(recent - 1000) as f64, recent as f64]);
 }
 
+/// The sender discards what gets a 204. No tick is due here, and rows would be sent once a minute.
+#[test]
+fn a_remote_write_outlasts_an_agent_that_is_killed_right_after_its_response() {
+    let (dir, viz, broker) = (Folder::new("inputs-killed"), free_address(), free_address());
+    let path = |name: &str| dir.path().join(name).display().to_string();
+    let (base, own, write_at) = (path("strobe"), path("agent"), free_address());
+    let start_strobe = || {
+        let args =
+            ["up", "--no-agent", "--dir", &base, "--listen", &viz, "--broker-listen", &broker];
+        let mut strobe = Process::start("strobe", &args);
+        strobe.line();
+        strobe
+    };
+    let mut strobe = start_strobe();
+    let (_, token, _) = run("strobe", &["token", "create", "--dir", &base]);
+    let start_agent = |settings: &str| {
+        let args = format!(
+            "--dir {own} --broker {broker} --token {token} --remote-write {write_at} {settings}"
+        );
+        let agent = Process::start("strobe-agent", &Vec::from_iter(args.split_whitespace()));
+        wait("it listens", || TcpStream::connect(&write_at).is_ok());
+        agent
+    };
+    let stored = || value(&viz, "count_over_time(pushed[1h])");
+
+    let mut agent = start_agent("--interval 1m --send-interval 1m");
+    wait("the host is there", || !query(&viz, "node_load1").is_empty());
+    assert_eq!(write_remotely(&write_at, now_ms() - 60_000), "HTTP/1.1 204");
+    agent.kill();
+    assert_eq!(stored(), Some(2.0));
+
+    assert!(strobe.terminate());
+    let mut agent = start_agent("");
+    assert_eq!(write_remotely(&write_at, now_ms()), "HTTP/1.1 204");
+    agent.kill();
+    let (_strobe, _agent) = (start_strobe(), start_agent(""));
+    wait("the spool is sent", || stored() == Some(4.0));
+}
+
 /// The two names differ only after their first colon, and `increase` must see a counter's first increment.
 #[test]
 fn statsd_counters_are_kept_apart_and_increase_from_zero() {
@@ -335,7 +374,7 @@ fn statsd_counters_are_kept_apart_and_increase_from_zero() {
     let send = |lines: &str| udp.send_to(lines.as_bytes(), &address).expect("loopback");
     wait("StatsD is received", || send("ready:1|g") > 0 && value(&host.viz, "ready").is_some());
 
-    send("jobs.Mail::Send:1|c\njobs.Mail::Bounce:5|c\njobs_Mail::Send:100|c");
+    send("jobs.Mail::Send:1|c\njobs.Mail::Bounce:5|c\njobs_Mail::Send:100|g");
     host.wait_for("round(increase(jobs_Mail::Send[1h]))", 1.0);
     host.wait_for("jobs_Mail::Bounce", 5.0);
     host.wait_for("strobe_input_refused_total{input='statsd',why='conflict'}", 1.0);

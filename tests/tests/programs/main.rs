@@ -2,6 +2,7 @@
 
 mod support;
 
+mod accepted;
 mod access;
 mod alerts;
 mod archive;

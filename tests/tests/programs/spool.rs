@@ -67,7 +67,7 @@ fn a_broker_that_is_away_costs_no_frame_and_neither_does_a_restart_meanwhile() {
 
 /// The ring would last for two minutes, but does not outlast the agent.
 #[test]
-fn an_agent_that_is_killed_during_an_outage_has_spooled_its_rows() {
+fn an_agent_that_is_killed_during_an_outage_has_spooled_its_rows_and_reports_the_rest() {
     let folder = Folder::new("spool-killed");
     let path = |name: &str| folder.path().join(name).display().to_string();
     let (broker_dir, agent_dir, listen) = (path("broker"), path("agent"), free_address());
@@ -92,7 +92,16 @@ fn an_agent_that_is_killed_during_an_outage_has_spooled_its_rows() {
 
     assert!(broker.terminate());
     pause(20_000);
+
+    // Right after each write to the spool, nothing would be lost.
+    let unsaved_frames = || {
+        let note = std::fs::read(folder.path().join("agent/unsaved")).unwrap();
+        let number = |at: usize| u64::from_le_bytes(note[at..at + 8].try_into().unwrap());
+        number(24) + 1 - number(16)
+    };
+    wait("some frames are only in memory", || unsaved_frames() > 0);
     agent.kill();
+    let lost = unsaved_frames();
     let spool = folder.path().join("agent/spool");
     assert!(spool.exists());
 
@@ -102,4 +111,8 @@ fn an_agent_that_is_killed_during_an_outage_has_spooled_its_rows() {
     let (_, count, _) =
         run("strobe", &["query", "count_over_time(node_load1[1h])", "--dir", &broker_dir]);
     assert!(count.split_whitespace().last().unwrap().parse::<u32>().unwrap() >= 12, "{count}");
+    wait("the loss is reported", || {
+        let name = "strobe_broker_frames_lost_total{reason=\"killed\"}";
+        metrics(&broker_dir).is_some_and(|said| sum(&said, name) == lost)
+    });
 }

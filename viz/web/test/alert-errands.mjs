@@ -193,6 +193,10 @@ test("a phone shows why alerts are not sent, and each button of a channel on one
     assert.deepEqual(lineCounts, [1, 1, 1, 1]);
     await assertFitsWidth(page);
     await screens(page, "not-sent");
+
+    await follow(page, "Unrouted on db-1");
+    await follow(page, "What changed?");
+    await page.waitForURL(/changes\?from=\d+&to=\d+&instance=db-1$/);
   };
   await visitPage(kit.browser, path, addChannel, { at: plain.url, viewport: { width: 390, height: 800 } });
 });
@@ -393,6 +397,32 @@ test("a container or service is watched where it runs, and fires where it does n
     await press(page, "web-1");
     await page.locator(".rule-chart .legend .value").first().waitFor();
     await screens(page, "stopped-alert");
+  });
+});
+
+test("a port is watched where it is open, and a floor on a process's metric points to that kind of rule", async () => {
+  await writeNow([
+    ...HOSTS.map((instance) => [{ __name__: "strobe_service_processes", instance, service: "sshd" }, 1]),
+    [{ __name__: "strobe_service_listener", instance: "db-1", port: "5432" }, 1],
+  ]);
+  await visit("#/alerts/new-rule?expr=strobe_service_processes", async (page) => {
+    await field(page, "Fires when").selectOption("below");
+    await page.getByRole("textbox", { name: "Threshold", exact: true }).fill("1");
+    await sees(page, 'choose "is gone" in the form');
+
+    await choose(page, "Process or port is gone");
+    await page.locator("datalist option[value=sshd]").waitFor({ state: "attached" });
+    await field(page, "Watch a").selectOption("port");
+    await fill(page, { Port: "5432" });
+    await sees(page, "Port 5432 is not open on db-1.");
+    await field(page, "Add to Hosts").selectOption("web-2");
+    await sees(page, "Port 5432 is not open on web-2 now.");
+    await screens(page, "port-form");
+    await saveRule(page, "PortClosed");
+    await firesOn("PortClosed", ["web-2"]);
+
+    await page.goto(`${strobe.url}/#/alerts/edit-rule?file=PortClosed.yml`);
+    assert.equal(await field(page, "Port").inputValue(), "5432");
   });
 });
 

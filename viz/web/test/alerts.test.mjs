@@ -115,6 +115,8 @@ test("a rule of each kind comes out of the form as it went in", () => {
     { threshold: { ...threshold, where: ['instance=~"a\\\\.b|c"', 'site!~"x{1,2}, y"'] }, except_hosts: ["d"] },
     { anomaly: { where: { host: "hypervisor" } } },
     { stopped: { service: "nginx", hosts: ["a", "b"] } },
+    { stopped: { process: "postgres", hosts: ["a"] } },
+    { stopped: { port: "5432", hosts: ["a"] } },
     { anomaly: {} },
     { threshold: { ...threshold, where: { instance: "rack 1, left" } }, except_hosts: ["a,b", "🔥"] },
     { expr: "up", labels: { team: 'a, b="c"' } },
@@ -124,6 +126,25 @@ test("a rule of each kind comes out of the form as it went in", () => {
   ];
   for (const rule of conditions.map((keys) => ({ alert: "X", ...keys })))
     assert.deepEqual(drafts.writtenRule(drafts.draftOf(rule)), rule);
+});
+
+test("a rule about a process or a port says what is gone", () => {
+  const summaryOf = (stopped) => meaning.defaultSummary({ stopped });
+  assert.equal(summaryOf({ process: "postgres" }), "Process postgres is not running");
+  assert.equal(summaryOf({ port: 5432 }), "Port 5432 is not open");
+});
+
+test("the reason why a rule cannot fire is given once, and first", async () => {
+  const { withBlindRules } = await load("pages/alerts/editor/requests");
+  const blind = ["A cannot fire: no lines", "B cannot fire: no JSON"];
+  assert.deepEqual(withBlindRules(blind, ["noisy", "no lines"]), [...blind, "noisy"]);
+});
+
+test("the cause of an alert is looked for around the start of its condition, and not in the future", async () => {
+  const { onsetWindow } = await load("pages/alerts/chart-window");
+  const minutes = (count) => count * 60_000;
+  assert.deepEqual(onsetWindow(minutes(60), minutes(10), minutes(90)), { from: minutes(48.5), to: minutes(55) });
+  assert.deepEqual(onsetWindow(minutes(60), 0, minutes(61)), { from: minutes(58.5), to: minutes(61) });
 });
 
 test("the form refuses a rule of which it would lose something", () => {

@@ -71,6 +71,7 @@ after(async () => {
 
 const visit = (query, act, options) =>
   visitPage(kit.browser, `#/changes?${query}`, act, { at: strobe.url, ...options });
+const rowsOf = (section, source) => section.locator(`.change[data-source=${source}]`);
 const brief = ({ metric, kind, similar_count }) => `${metric} ${kind} ${similar_count}`;
 
 test("the API ranks the faults, and leaves out what is steady or periodic", async () => {
@@ -112,20 +113,20 @@ test("the page shows the API's numbers, and links to the queries behind them", (
   visit(`from=${from}&to=${to}&instance=web-1`, async (page) => {
     const { host } = await strobe.get(`changes?${range}&instance=web-1`);
     const section = page.getByRole("region", { name: "On web-1" });
-    const first = section.locator(".change-series .change").first();
+    const first = rowsOf(section, "series").first();
     assert.equal(await first.locator(".before").textContent(), `${host.series[0].before}/s`);
     assert.equal(await first.locator(".during").textContent(), `${host.series[0].during}/s`);
     assert.deepEqual(
-      await section.locator(".change-series .change-name > b").allTextContents(),
+      await rowsOf(section, "series").locator(".change-name > b").allTextContents(),
       host.series.map((it) => it.metric),
     );
-    assert.equal(await section.locator(".change-logs code").textContent(), ERROR_LINE);
-    assert.equal(await section.locator(".change-patterns code").textContent(), host.patterns[0].pattern);
+    assert.equal(await rowsOf(section, "stream").locator("code").textContent(), ERROR_LINE);
+    assert.equal(await rowsOf(section, "pattern").locator("code").textContent(), host.patterns[0].pattern);
 
     const queryOf = async (row, name) =>
       new URLSearchParams((await row.getByRole("link", { name }).getAttribute("href")).replace(/.*?\?/, "")).get("q");
     assert.equal(await queryOf(first, /^Explore/), host.series[0].query);
-    assert.equal(await queryOf(section.locator(".change-logs .change"), /^Logs/), host.logs[0].query);
+    assert.equal(await queryOf(rowsOf(section, "stream"), /^Logs/), host.logs[0].query);
 
     await page.getByRole("link", { name: ODD_HOST }).first().click();
     await page
@@ -133,6 +134,31 @@ test("the page shows the API's numbers, and links to the queries behind them", (
       .locator("b", { hasText: "pool_waiting" })
       .waitFor();
   }));
+
+test("the best changes come first whatever their kind, and similar series can be opened", () =>
+  visit(
+    `from=${from}&to=${to}&instance=web-1`,
+    async (page) => {
+      const { host } = await strobe.get(`changes?${range}&instance=web-1`);
+      const section = page.getByRole("region", { name: "On web-1" });
+      await section.waitFor();
+      const unlisted = { series: [...host.series], stream: [...host.logs], pattern: [...host.patterns] };
+      const sources = await section.locator(".change").evaluateAll((rows) => rows.map((row) => row.dataset.source));
+      const scores = sources.map((source) => unlisted[source].shift().score);
+      assert.deepEqual(
+        scores,
+        [...scores].sort((a, b) => b - a),
+      );
+
+      await section.getByRole("button", { name: "1 more series of this metric changed" }).click();
+      const similar = rowsOf(section, "similar");
+      await similar.getByText("code=503").waitFor();
+      await checkAccessibility(page, "[data-source=similar]");
+      await similar.getByRole("link", { name: /^Explore/ }).click();
+      await page.waitForURL(/explore.*503/);
+    },
+    { axe: true },
+  ));
 
 test("a range that cannot be compared is explained", async () => {
   const act = (page) => page.getByText("longer than 7 days").waitFor();
@@ -143,6 +169,7 @@ test("a range that cannot be compared is explained", async () => {
 
 test("axe finds nothing and nothing sticks out", () => {
   const act = async (page) => {
+    await page.getByRole("button", { name: /more series/ }).click();
     for (const colorScheme of ["light", "dark"])
       for (const width of [1280, 360]) {
         await page.emulateMedia({ colorScheme });

@@ -316,7 +316,7 @@ test("an operator adds a job, sees its URL once, and replaces it", () =>
     await sees(page, "shown only once");
     await checkLayouts(page, "job-url");
     const url = await takeUrl();
-    await row(page, "job:Nightly-backup", "team=db", "waiting for the first run").getByRole("link").click();
+    await row(page, "job:Nightly backup", "team=db", "waiting for the first run").getByRole("link").click();
     await card(page, "Summary", /every 1d · grace 1h.*never.*Next run due.*in (1 d|23 h)/).waitFor();
     await isOn(page, "Nightly backup");
 
@@ -327,7 +327,7 @@ test("an operator adds a job, sees its URL once, and replaces it", () =>
     await card(page, "Summary", /Down since.*exit code 3/).waitFor();
     await card(page, "Outages", /ongoing.*exit code 3/).waitFor();
 
-    await press(page, "Edit job:Nightly-backup of Nightly backup");
+    await press(page, "Edit job:Nightly backup of Nightly backup");
     await field(dialog, "Cron expression").check();
     assert.equal(
       await field(dialog, "Time zone").inputValue(),

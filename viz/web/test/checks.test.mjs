@@ -4,11 +4,12 @@ import { test } from "node:test";
 import { load } from "./load.mjs";
 
 process.env.TZ = "Europe/Berlin";
-const { selectChecks, stateNote, timeLeftText, uptimeText, DAY_MS } = await load("pages/checks/listing");
+const { labelTexts, selectChecks, stateNote, timeLeftText, uptimeText, DAY_MS } = await load("pages/checks/listing");
 const { previousMonth, recentDays, rangesOf, totalShare } = await load("pages/checks/detail/uptime");
 const { findOutages } = await load("pages/checks/detail/outages");
 const { cellSeconds } = await load("pages/checks/recent");
 const { loadDownSince } = await load("pages/checks/down-since");
+const { checkText } = await load("pages/checks/job-name");
 const { NEW_DRAFT, cloneDraft, draftOf, findDuplicate, requestOf, splitDraft } = await load("pages/checks/draft");
 
 const listed = (instance, check, more) => ({ instance, check, options: {}, labels: {}, state: "up", ...more });
@@ -146,6 +147,27 @@ test("a job needs a name and sends only the chosen schedule", () => {
   assert.deepEqual(request({ ...job, schedule: "cron" }).options, { cron: "0 2 * * *", zone: "UTC" });
   assert.throws(() => request({ ...job, job: "a grace=1s" }), /name/);
   assert.throws(() => request({ ...job, every: " " }), /schedule/);
+});
+
+test("a job with a host is shown by its typed name, which an edit keeps", () => {
+  const title = "Büro%2C 100%252C %22A%22";
+  const options = { every: "1d", labels: `env=prod,job_title=${title}` };
+  const job = listed("db-1", "job:B-ro-629cc1", { options, labels: { env: "prod", job_title: title } });
+  assert.equal(checkText(job), 'job:Büro, 100%2C "A"');
+  assert.deepEqual(labelTexts(job), ["env=prod"]);
+  assert.deepEqual(selectChecks([job], { state: "", words: "büro" }, 0), [job]);
+
+  assert.equal(draftOf(job).labels, "env=prod");
+  assert.deepEqual(requestOf(draftOf(job), job), { host: "db-1", check: job.check, options });
+  assert.equal(findDuplicate([job], requestOf(draftOf(job))), job);
+  assert.deepEqual(requestOf(cloneDraft(job)).options, { every: "1d", labels: "env=prod" });
+});
+
+test("a job without a host is shown and cloned by its typed name", () => {
+  const job = listed("Büro Sicherung", "job:B-ro-Sicherung-629cc1", { options: { every: "1d" } });
+  assert.equal(checkText(job), "job:Büro Sicherung");
+  assert.equal(requestOf(draftOf(job), job).check, job.check);
+  assert.equal(requestOf(cloneDraft(job)).host, "Büro Sicherung copy");
 });
 
 test("a job is found again by its title", () => {

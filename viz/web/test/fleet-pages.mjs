@@ -77,7 +77,7 @@ test("30 hosts fit on a laptop and 8 on a phone, and the menu has every page", a
       .evaluateAll((links) =>
         links.filter((it) => it.getBoundingClientRect().right <= innerWidth).map((it) => it.firstChild.data),
       );
-    assert.deepEqual(menu, ["Fleet", "Dashboards", "Explore", "Logs", "Alerts", "Checks", "Settings"]);
+    assert.deepEqual(menu, ["Fleet", "Services", "Dashboards", "Explore", "Logs", "Alerts", "Checks", "Settings"]);
     await checkAccessibility(page, ".host");
   };
   await strobe.fire([{ labels: { alertname: "Busy", instance: "node-1" } }]);

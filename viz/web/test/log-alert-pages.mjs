@@ -104,3 +104,15 @@ test("Explore turns LogQL into a rule", async () => {
     });
   }
 });
+
+test("a rule whose parser reads no line is marked in the form and in the list", () => {
+  const expr = 'sum(count_over_time({service_name="shop"} | json | status >= 500 | __error__="" [5m]))';
+  return visit(`#/alerts/new-rule?${new URLSearchParams({ expr, language: "logql" })}`, async (page) => {
+    await field(page, "Name").fill("Blind");
+    await rehearsed(page, "Blind cannot fire");
+    await page.getByRole("button", { name: "Save rule" }).click();
+    await page.getByRole("dialog").getByText("Blind cannot fire").waitFor();
+    await page.getByRole("button", { name: "Save anyway" }).click();
+    await page.locator(".rule", { hasText: "Blind" }).getByText("Unknown", { exact: true }).waitFor();
+  });
+});

@@ -39,7 +39,11 @@ export class Program {
    */
   constructor(path, args, { cwd, env, stdin = "ignore", logFile } = {}) {
     const sink = logFile ? openSync(logFile, "a") : "pipe";
-    this.child = spawn(path, args, { cwd, env: { ...process.env, ...env }, stdio: [stdin, sink, sink] });
+    this.child = spawn(path, args, {
+      cwd,
+      env: { ...process.env, STROBE_FIND_SERVICES: "false", ...env },
+      stdio: [stdin, sink, sink],
+    });
     for (const stream of [this.child.stdout, this.child.stderr]) stream?.on("data", (data) => this.#chunks.push(data));
     running.add(this);
     this.ended = once(this.child, "close")

@@ -119,6 +119,9 @@ export function clientOf(url, credentials = {}) {
     write: (labels, samples) => writeAll([{ labels, samples }]),
     /** Stores a list of `{ labels, samples }` in one request. */
     writeAll,
+    /** Stores a log line of the present time, in the stream with these labels. */
+    writeLine: (stream, text) =>
+      postJson("/loki/api/v1/push", { streams: [{ stream, values: [[`${Date.now()}000000`, text]] }] }),
   };
 }
 

@@ -19,6 +19,8 @@
 mod block_io;
 mod files;
 mod reader;
+#[cfg(feature = "services")]
+pub(crate) mod usage;
 
 use super::common::{
     Collector, ColumnValues, CounterRepair, DiscoveredFiles, FileRoots, GAUGE, Guest,

@@ -3,11 +3,11 @@
 
 /// The bytes of one value.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct JsonValue<'a>(pub(super) &'a [u8]);
+pub(crate) struct JsonValue<'a>(pub(crate) &'a [u8]);
 
 impl<'a> JsonValue<'a> {
     /// Returns the elements of an array, or the keys and values of an object in turn.
-    pub(super) fn items(self) -> impl Iterator<Item = Self> {
+    pub(crate) fn items(self) -> impl Iterator<Item = Self> {
         let mut rest = match self.0.trim_ascii_start() {
             [b'[' | b'{', rest @ ..] => rest,
             _ => &[],

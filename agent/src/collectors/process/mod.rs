@@ -26,7 +26,7 @@ use super::common::{
 use crate::kernel::descriptors::KeptFile;
 use crate::kernel::directory::DirectoryListing;
 use crate::kernel::process_files::{
-    ProcessName, ProcessStat, open_process_file, page_bytes, parse_io,
+    ProcessName, ProcessStat, open_process_file, page_bytes, read_own_io, read_stat,
 };
 use crate::kernel::text::{DecimalDigits, lines, next_number, number, words};
 use std::fs::File;
@@ -88,7 +88,6 @@ struct ReportedProcess {
     mask: u8,
     values: ProcessValues,
     stat: Option<KeptFile>,
-    io: Option<KeptFile>,
     /// Counters at the last reading.
     last: [Option<u64>; COUNTERS],
 }
@@ -342,8 +341,9 @@ impl TrackedProcess {
         if self.read_ns.is_some() && ticks == Some(stat.ticks) {
             // A process that did not run did no I/O, which saves opening the second file.
             values.set_io(read.zip(written).map(|(read, written)| [read, written]));
-        } else if let Some(file) = open_process_file(base, self.pid, b"io") {
-            values.set_io(read_io(&file, text));
+        } else {
+            values.set_io(read_own_io(base, self.pid, &stat, text));
+            values.keep_io_rising(self.usage.0);
         }
         self.update(values, now_ns);
     }
@@ -381,7 +381,7 @@ impl ReportedProcess {
     fn new(task: &TrackedProcess) -> Self {
         let TrackedProcess { pid, started, name, .. } = *task;
         let (mask, values, last) = (0, ProcessValues::default(), [None; COUNTERS]);
-        Self { pid, started, name, mask, values, stat: None, io: None, last }
+        Self { pid, started, name, mask, values, stat: None, last }
     }
 
     /// Reads `stat` and `io`, and returns the process's current name. A file that is kept open stays bound to its
@@ -393,7 +393,7 @@ impl ReportedProcess {
         keeps_files_open: bool,
         page_bytes: u64,
     ) -> Option<ProcessName> {
-        self.values = ProcessValues::default();
+        let before = std::mem::take(&mut self.values);
         let file = self
             .stat
             .take()
@@ -406,14 +406,8 @@ impl ReportedProcess {
         self.stat = Some(file).filter(|_| keeps_files_open).and_then(KeptFile::new);
         self.values = ProcessValues::new(&stat, page_bytes);
 
-        // For another user's process this needs root or CAP_SYS_PTRACE; without, I/O has no values.
-        let file = self
-            .io
-            .take()
-            .map(KeptFile::into_file)
-            .or_else(|| open_process_file(base, self.pid, b"io"));
-        self.values.set_io(file.as_ref().and_then(|file| read_io(file, text)));
-        self.io = file.filter(|_| keeps_files_open).and_then(KeptFile::new);
+        self.values.set_io(read_own_io(base, self.pid, &stat, text));
+        self.values.keep_io_rising(before.0);
         Some(stat.name)
     }
 }
@@ -426,6 +420,13 @@ impl ProcessValues {
     fn set_io(&mut self, io: Option<[u64; 2]>) {
         let [_, read, written, _] = &mut self.0;
         (*read, *written) = (io.map(|[read, _]| read), io.map(|[_, written]| written));
+    }
+
+    /// A counter that fell would look like a restart.
+    fn keep_io_rising(&mut self, [_, read_before, written_before, _]: [Option<u64>; COUNTERS + 1]) {
+        let [_, read, written, _] = &mut self.0;
+        *read = read.and((*read).max(read_before));
+        *written = written.and((*written).max(written_before));
     }
 
     fn memory(&self) -> Option<u64> {
@@ -443,16 +444,6 @@ impl ProcessValues {
         let values = self.0.iter().enumerate();
         values.fold(0, |mask, (place, value)| mask | u8::from(value.is_some()) << place)
     }
-}
-
-fn read_stat(file: &File, text: &mut [u8]) -> Option<ProcessStat> {
-    let length = file.read_at(text.get_mut(..STAT_BYTES)?, 0).ok()?;
-    ProcessStat::parse(text.get(..length)?)
-}
-
-fn read_io(file: &File, text: &mut [u8]) -> Option<[u64; 2]> {
-    let length = file.read_at(text.get_mut(..STAT_BYTES)?, 0).ok()?;
-    parse_io(text.get(..length)?)
 }
 
 /// Reads the start of a host-wide file, which is kept open in `kept`.
@@ -488,7 +479,7 @@ fn put_masked(shape: u8, key: &[u8], values: &ProcessValues, out: &mut ColumnVal
 /// For the fuzz target: `stat`, `io`, and what the name of a process becomes.
 #[cfg(any(fuzzing, feature = "fuzz"))]
 pub(super) fn fuzz(text: &[u8]) {
-    let _ = parse_io(text);
+    let _ = crate::kernel::process_files::parse_io(text);
     let Some(stat) = ProcessStat::parse(text) else { return };
     assert!(stat.name.bytes().len() <= 16);
     for shape in 0..4 {
@@ -547,8 +538,6 @@ const TICK_NS: u64 = 10_000_000;
 const PID_BITS: u32 = 22;
 const KIB: u64 = 1024;
 const TASKS_MAX: usize = 65_536;
-/// 52 numbers and a name.
-const STAT_BYTES: usize = 1024;
 /// The first page of vmstat has what is wanted, and /proc/stat its first line.
 const TEXT_BYTES: usize = 4096;
 

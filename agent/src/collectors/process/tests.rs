@@ -29,7 +29,7 @@ impl Tree {
         let dir = self.0.join(pid.to_string());
         std::fs::create_dir_all(&dir).unwrap();
         let text = format!(
-            "{pid} (p{pid}) S 1 1 1 0 -1 4194560 1 2 3 4 {ticks} 0 0 0 20 0 3 0 {started} 9 {pages} 1"
+            "{pid} (p{pid}) S 1 1 1 0 -1 4194560 1 0 3 0 {ticks} 0 0 0 20 0 3 0 {started} 9 {pages} 1"
         );
         std::fs::write(dir.join("stat"), text).unwrap();
         let text =

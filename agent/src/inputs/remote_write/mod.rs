@@ -2,6 +2,7 @@
 //! into rows. The decoder is [`strobe_formats::remote_write`], which the broker uses too.
 
 pub(super) mod config;
+mod pending;
 pub(super) mod rows;
 mod server;
 

@@ -4,12 +4,16 @@
 //! preflight, which is never granted. So the header is required here, unlike at a broker, which knows its
 //! callers.
 
+use super::pending::{PendingWrite, WriteProgress};
 use super::rows::{RemoteWriteInput, WriteError};
+use crate::delivery::DeliveryProgress;
 use crate::inputs::InputsConfig;
 use crate::inputs::bind::BIND_RETRY_NS;
 use crate::inputs::context::{InputContext, InputCounts, REMOTE_WRITE, token};
 use crate::inputs::http::{HttpError, HttpMessage, HttpSender};
+use crate::inputs::outbox::RowOutbox;
 use crate::inputs::series_budget::SeriesBudget;
+use crate::sampler::TickTime;
 use crate::schemas::SchemaTableState;
 use mio::Interest;
 use mio::net::{TcpListener, TcpStream};
@@ -27,6 +31,7 @@ pub(crate) struct RemoteWriteServer {
     retry_ns: u64,
     clients: Vec<Option<RemoteWriteClient>>,
     input: RemoteWriteInput,
+    delivery: Arc<DeliveryProgress>,
     refused: u64,
 }
 
@@ -34,6 +39,8 @@ struct RemoteWriteClient {
     stream: TcpStream,
     message: HttpMessage,
     answer: Vec<u8>,
+    /// While this is set, `answer` is held back.
+    pending: Option<PendingWrite>,
     sent: usize,
     /// When bytes last arrived.
     since_ns: u64,
@@ -57,6 +64,7 @@ impl RemoteWriteServer {
         inputs: &InputsConfig,
         budget: &SeriesBudget,
         schemas: &Arc<SchemaTableState>,
+        delivery: &Arc<DeliveryProgress>,
     ) -> Self {
         Self {
             address: inputs.remote_write,
@@ -66,6 +74,7 @@ impl RemoteWriteServer {
             retry_ns: 0,
             clients: (0..CLIENTS_MAX).map(|_| None).collect(),
             input: RemoteWriteInput::new(budget.clone(), Arc::clone(schemas)),
+            delivery: Arc::clone(delivery),
             refused: 0,
         }
     }
@@ -94,9 +103,11 @@ impl RemoteWriteServer {
 
             // There are few slots, so an idle connection must not keep one for ever.
             let late_ns = client.since_ns + IDLE_TIMEOUT_NS;
-            let stays = !client.ready || client.step(context, &mut self.input);
+            let stays = !client.ready || client.step(context, &mut self.input, &self.delivery);
             if !stays || late_ns <= now_ns {
                 *place = None;
+            } else if client.pending.is_some() {
+                next_ns = next_ns.min(now_ns + PENDING_POLL_NS);
             } else {
                 next_ns =
                     next_ns.min(if client.ready { 0 } else { client.since_ns + IDLE_TIMEOUT_NS });
@@ -160,6 +171,7 @@ impl RemoteWriteServer {
                     stream,
                     message: HttpMessage::new(BODY_BYTES_MAX),
                     answer: Vec::new(),
+                    pending: None,
                     sent: 0,
                     since_ns: context.now.boottime_ns,
                     ready: true,
@@ -171,8 +183,23 @@ impl RemoteWriteServer {
 
 impl RemoteWriteClient {
     /// Reads requests and answers them, up to a bound. Returns whether the connection stays open.
-    fn step(&mut self, context: &mut InputContext<'_>, input: &mut RemoteWriteInput) -> bool {
+    fn step(
+        &mut self,
+        context: &mut InputContext<'_>,
+        input: &mut RemoteWriteInput,
+        delivery: &DeliveryProgress,
+    ) -> bool {
         for _ in 0..READS_MAX {
+            if let Some(pending) = &mut self.pending {
+                match pending.poll(delivery, context.now.boottime_ns) {
+                    WriteProgress::Waiting => return true,
+                    WriteProgress::Safe => {}
+                    WriteProgress::Failed => {
+                        self.queue_response(UNAVAILABLE, NOT_SAFE, "keep-alive");
+                    }
+                }
+                self.pending = None;
+            }
             if !self.flush() {
                 return false;
             }
@@ -213,7 +240,12 @@ impl RemoteWriteClient {
             ("POST", Some("/api/v1/write")) => {
                 let (content_type, encoding) = (&message.content_type, &message.content_encoding);
                 match check_media_type(content_type, encoding) {
-                    Ok(()) if !content_type.is_empty() => ingest(context, message.body(), input),
+                    Ok(()) if !content_type.is_empty() => {
+                        let receipt = Arc::default();
+                        let outbox = context.outbox.with_receipt(&receipt);
+                        self.pending = Some(PendingWrite::new(receipt, context.now.boottime_ns));
+                        ingest(context.now, message.body(), &outbox, input)
+                    }
                     // A browser could send this one without a preflight.
                     Ok(()) => WriteResponse::new(
                         "415 Unsupported Media Type",
@@ -271,13 +303,18 @@ impl RemoteWriteClient {
 }
 
 /// Ingests a body and chooses the response. A sender retries after a 5xx status and after no other.
-fn ingest(context: &InputContext<'_>, body: &[u8], input: &mut RemoteWriteInput) -> WriteResponse {
-    match input.ingest_body(context.now, body, context.outbox) {
+fn ingest(
+    now: TickTime,
+    body: &[u8],
+    outbox: &RowOutbox,
+    input: &mut RemoteWriteInput,
+) -> WriteResponse {
+    match input.ingest_body(now, body, outbox) {
         Ok(tally) if tally.is_whole() => WriteResponse::new("204 No Content", String::new()),
         // The accepted samples are stored. A retry would only have the others refused again.
         Ok(tally) => WriteResponse::new("400 Bad Request", format!("remote-write: {tally}\n")),
         Err(why @ WriteError::Busy) => {
-            WriteResponse::new("503 Service Unavailable", format!("remote-write: {why}\n"))
+            WriteResponse::new(UNAVAILABLE, format!("remote-write: {why}\n"))
         }
         Err(why @ WriteError::Body(_)) => {
             input.counts.malformed += 1;
@@ -286,8 +323,13 @@ fn ingest(context: &InputContext<'_>, body: &[u8], input: &mut RemoteWriteInput)
     }
 }
 
-/// A sender uses one connection per shard.
-const CLIENTS_MAX: usize = 16;
+const UNAVAILABLE: &str = "503 Service Unavailable";
+const NOT_SAFE: &str =
+    "remote-write: neither a broker nor the agent's spool has taken the samples; retry later\n";
+/// A broker commits every 50 ms.
+const PENDING_POLL_NS: u64 = 10_000_000;
+/// A sender uses one connection per shard, and Prometheus has up to 50 of those.
+const CLIENTS_MAX: usize = 64;
 const BODY_BYTES_MAX: usize = 4 << 20;
 const READS_MAX: usize = 16;
 /// A connection that is idle for this long is closed.

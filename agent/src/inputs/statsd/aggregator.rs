@@ -1,7 +1,7 @@
 //! Aggregates StatsD values between two flushes.
 //!
-//! Each series belongs to one spelling of name and tags, the first that arrived. A line with another
-//! spelling or type for the same series is refused and counted, so two metrics are never added up.
+//! As in statsd_exporter, spellings that differ only in their punctuation are one metric. A line with another type
+//! for the same series is refused and counted. So is one that differs in letters which a series' name cannot have.
 //!
 //! As in statsd_exporter, a metric is reported however long it gets no value, so that a rare counter keeps
 //! counting and a gauge keeps its level. After [`SILENCE_NS`] it is idle: it gives up its place in
@@ -18,7 +18,7 @@ use crate::inputs::series_table::{AbsentSeriesPolicy, SILENCE_NS, SeriesTable, s
 use crate::kernel::text::lines;
 use crate::sampler::TickTime;
 use crate::schemas::SchemaTableState;
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::hash::BuildHasher;
 use std::sync::Arc;
 use strobe_formats::prometheus_text::SeriesName;
@@ -30,8 +30,8 @@ use strobe_wire::shared_sort::SharedSort;
 pub(crate) struct StatsdAggregator {
     /// By [`StatsdLine::spelling`].
     metrics: HashMap<String, StatsdMetric>,
-    /// The hashes of all series that belong to a metric.
-    claimed: HashSet<u64>,
+    /// The hashes of all series that belong to a metric, and that metric's key.
+    claimed: HashMap<u64, String>,
     budget: SeriesBudget,
     schemas: Arc<SchemaTableState>,
     series_table: SeriesTable,
@@ -64,6 +64,7 @@ struct StatsdMetric {
     is_reserved: bool,
     /// Whether it has not been flushed yet.
     is_new: bool,
+    has_ascii_names: bool,
 }
 
 /// Why a line is refused.
@@ -82,7 +83,7 @@ impl StatsdAggregator {
         let section = "statsd".to_owned();
         Self {
             metrics: HashMap::new(),
-            claimed: HashSet::new(),
+            claimed: HashMap::new(),
             series_table: SeriesTable::new(section, budget.clone(), Arc::clone(&schemas)),
             budget,
             schemas,
@@ -122,7 +123,10 @@ impl StatsdAggregator {
     }
 
     fn aggregate(&mut self, now_ns: u64, line: &StatsdLine<'_>) -> Result<(), StatsdLineError> {
-        let spelling = line.spelling();
+        let mut spelling = line.spelling();
+        if !self.metrics.contains_key(&spelling) {
+            spelling = self.other_spelling(line).unwrap_or(spelling);
+        }
         match self.metrics.get(&spelling) {
             Some(metric) if metric.kind == line.kind => {}
             Some(metric) if !metric.is_idle(now_ns) => return Err(StatsdLineError::Conflict),
@@ -130,6 +134,7 @@ impl StatsdAggregator {
             _ => {
                 self.remove(&spelling);
                 let metric = self.admit(line)?;
+                self.claimed.extend(metric.claims.iter().map(|claim| (*claim, spelling.clone())));
                 self.metrics.insert(spelling.clone(), metric);
             }
         }
@@ -142,7 +147,17 @@ impl StatsdAggregator {
         Ok(())
     }
 
-    /// Creates a metric, and claims and reserves all of its series.
+    /// Returns the key of the metric that differs from a line only in its punctuation.
+    fn other_spelling(&self, line: &StatsdLine<'_>) -> Option<String> {
+        let SeriesName { name, labels } = line.series_name().ok()?;
+        let claim = self.random.hasher.hash_one(Column { name, labels, kind: ColumnKind::Float });
+        let key = self.claimed.get(&claim)?;
+        let metric = self.metrics.get(key)?;
+        let is_same = metric.claims[0] == claim && metric.has_ascii_names && line.has_ascii_names();
+        is_same.then(|| key.clone())
+    }
+
+    /// Creates a metric, and reserves all of its series.
     fn admit(&mut self, line: &StatsdLine<'_>) -> Result<StatsdMetric, StatsdLineError> {
         let name = line.series_name().map_err(StatsdLineError::Malformed)?;
         let value = StatsdValue::new(line.kind);
@@ -156,15 +171,22 @@ impl StatsdAggregator {
             claims.push(self.random.hasher.hash_one(&column));
         }
 
-        if claims.iter().any(|claim| self.claimed.contains(claim)) {
+        if claims.iter().any(|claim| self.claimed.contains_key(claim)) {
             return Err(StatsdLineError::Conflict);
         }
         if !self.budget.try_reserve(value.outputs().len()) {
             return Err(StatsdLineError::OverLimit);
         }
-        self.claimed.extend(&claims);
-        let kind = line.kind;
-        Ok(StatsdMetric { name, kind, value, claims, last_ns: 0, is_reserved: true, is_new: true })
+        Ok(StatsdMetric {
+            name,
+            kind: line.kind,
+            value,
+            claims,
+            last_ns: 0,
+            is_reserved: true,
+            is_new: true,
+            has_ascii_names: line.has_ascii_names(),
+        })
     }
 
     fn remove(&mut self, spelling: &str) {
@@ -405,16 +427,31 @@ mod tests {
         }
     }
 
-    /// Names that differ only in characters that become `_` must neither be added up nor overwrite each other.
     #[test]
-    fn a_series_belongs_to_the_first_spelling() {
+    fn spellings_that_differ_in_punctuation_add_up() {
+        for (lines, wanted) in [
+            ("api.get-user:1|c\napi.get_user:5|c", "api_get_user{}=6"),
+            ("a.b:1|g\na-b:+5|g", "a_b{}=6"),
+            ("a:1|c|#x.y:1\na:5|c|#x_y:1", "a{x_y=1}=6"),
+            ("a:1|c|#cold\na:5|c|#cold:true", "a{cold=true}=6"),
+        ] {
+            assert_eq!(read(lines).0, [wanted]);
+        }
+    }
+
+    /// To PromQL, a counter that falls has restarted, and all of its new value is an increase.
+    #[test]
+    fn a_counter_never_falls() {
+        let (rows, _) = read("jobs.open:10000|c\njobs.open:-1|c\njobs.open:-1|c|@0.5");
+        assert_eq!(rows, ["jobs_open_decrements{}=3", "jobs_open{}=10000"]);
+    }
+
+    /// Different words and types must neither be added up nor overwrite each other.
+    #[test]
+    fn a_series_belongs_to_the_first_metric() {
         for (first, second) in [
-            ("a.b:1|c", "a_b:5|c"),
-            ("a.b:1|g", "a-b:5|g"),
+            ("a.b:1|c", "a_b:5|g"),
             ("订单:1|c", "用户:5|c"),
-            ("9a:1|c", "_9a:5|c"),
-            ("a:1|c|#x.y:1", "a:5|c|#x_y:1"),
-            ("a:1|c|#cold", "a:5|c|#cold:true"),
             ("t:1|ms", "t.count:5|c"),
             ("t_sum:1|g", "t:5|ms"),
             ("t:1|ms", "t:5|g|#quantile:0.5"),

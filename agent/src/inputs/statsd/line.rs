@@ -80,7 +80,19 @@ pub(super) fn parse_line(line: &[u8]) -> Result<StatsdLine<'_>, &'static str> {
 impl StatsdLine<'_> {
     /// Returns name and tags as they are written, in a text that no other name and tags have.
     pub(super) fn spelling(&self) -> String {
-        format!("{}|#{}", self.name, self.tags.join(","))
+        let mark = if self.is_decrement() { "-" } else { "" };
+        format!("{}|{mark}#{}", self.name, self.tags.join(","))
+    }
+
+    /// Returns whether it lowers a counter.
+    pub(super) fn is_decrement(&self) -> bool {
+        self.kind == StatsdKind::Counter && self.values.starts_with('-')
+    }
+
+    /// Returns whether its series' name and labels have all its letters.
+    pub(super) fn has_ascii_names(&self) -> bool {
+        let mut names = self.tags.iter().filter_map(|tag| tag.split(':').next());
+        self.name.is_ascii() && names.all(str::is_ascii)
     }
 
     /// Returns the series that name and tags stand for. Different spellings may give the same.
@@ -105,7 +117,8 @@ impl StatsdLine<'_> {
 
         let mut pairs: Vec<_> = by_label.into_iter().map(|(name, tag)| (name, tag.1)).collect();
         rename_reserved_labels(&mut pairs, |name| self.kind.is_summary() && name == "quantile");
-        Ok(SeriesName { name: sanitize_name(self.name), labels: Labels::new(pairs) })
+        let suffix = if self.is_decrement() { "_decrements" } else { "" };
+        Ok(SeriesName { name: sanitize_name(self.name) + suffix, labels: Labels::new(pairs) })
     }
 }
 

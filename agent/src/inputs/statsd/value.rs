@@ -2,7 +2,7 @@
 //!
 //! | type | series |
 //! |---|---|
-//! | `c` | a counter, the sum since the start, each value divided by its rate |
+//! | `c` | a counter, the sum since the start, each value divided by its rate; negative values go to `_decrements` |
 //! | `g` | a gauge; `+1` and `-1` change it |
 //! | `ms`, `h`, `d` | a summary: `_count`, `_sum` since the start, quantiles of this interval; `ms` in seconds |
 //! | `s` | a gauge: how many different values this interval had |
@@ -70,7 +70,7 @@ impl StatsdValue {
         let number = |text: &str| text.parse::<f64>().expect("`parse_line` has checked it");
         match self {
             // The client sent only the fraction `rate` of its increments.
-            Self::Counter(sum) => *sum += number(line.values) / line.rate,
+            Self::Counter(sum) => *sum += number(line.values).abs() / line.rate,
             // In StatsD a sign always means a change, never a negative value.
             Self::Gauge(now) if line.values.starts_with(['+', '-']) => *now += number(line.values),
             Self::Gauge(now) => *now = number(line.values),

@@ -109,7 +109,9 @@ impl TailState {
         generation.sequence = key.0;
         match member.name.compression {
             Compression::Unsupported => generation.role = GenerationRole::Skip,
-            Compression::Gzip if choice.is_skipped => generation.role = GenerationRole::Skip,
+            archive if archive.is_readable_archive() && choice.is_skipped => {
+                generation.role = GenerationRole::Skip;
+            }
             _ => self.examine(family, member, key, &mut generation)?,
         }
         if member.kinship == MemberKinship::Relative && generation.role != GenerationRole::Copy {
@@ -307,7 +309,7 @@ impl TailState {
 fn log_adoption(generation: &Generation, is_skipped: bool) {
     let decision = match generation.role {
         _ if generation.compression() == Compression::Unsupported => {
-            "is skipped: only gzip archives can be read"
+            "is skipped: only gzip, xz and zstd archives can be read"
         }
         _ if is_skipped && generation.is_rotated => {
             "is skipped: it was rotated before its glob was configured"

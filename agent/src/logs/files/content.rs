@@ -1,23 +1,25 @@
-//! The bytes of a log file by offset, whether it is plain or compressed with gzip.
+//! The bytes of a log file by offset, whether it is plain or compressed.
 
 #![deny(clippy::indexing_slicing)]
 
 use super::file_system::OpenLogFile;
 use super::names::Compression;
 use flate2::read::MultiGzDecoder;
-use std::io::{self, ErrorKind, Read};
+use lzma_rust2::XzReader;
+use std::fmt;
+use std::io::{self, BufReader, Read};
 
 /// An open log file.
 #[derive(Debug)]
 pub(super) struct LogContent {
     pub(super) file: OpenLogFile,
     pub(super) is_compressed: bool,
+    compression: Compression,
     inflater: Option<Box<Inflater>>,
 }
 
-#[derive(Debug)]
 struct Inflater {
-    decoder: MultiGzDecoder<FileCursor>,
+    decoder: Box<dyn Read + Send>,
     /// The number of bytes that it has returned.
     offset: u64,
     is_damaged: bool,
@@ -31,7 +33,7 @@ struct FileCursor {
 
 impl LogContent {
     pub(super) fn new(file: OpenLogFile, compression: Compression) -> Self {
-        Self { file, is_compressed: compression != Compression::None, inflater: None }
+        Self { file, is_compressed: compression != Compression::None, compression, inflater: None }
     }
 
     /// Reads `length` bytes, or fewer at the end. A damaged archive ends where the damage begins.
@@ -42,10 +44,10 @@ impl LogContent {
 
         // The inflater is put back only on success, because a failed read leaves it in an unknown state.
         let inflater = self.inflater.take().filter(|inflater| inflater.offset <= offset);
-        let mut inflater = inflater.unwrap_or_else(|| {
-            let decoder = MultiGzDecoder::new(FileCursor { file: self.file.clone(), offset: 0 });
-            Box::new(Inflater { decoder, offset: 0, is_damaged: false })
-        });
+        let mut inflater = match inflater {
+            Some(inflater) => inflater,
+            None => Box::new(Inflater::new(self.file.clone(), self.compression)?),
+        };
         while inflater.offset < offset {
             let skipped = usize::try_from(offset - inflater.offset).unwrap_or(usize::MAX);
             if inflater.inflate(skipped.min(SKIP_BYTES))?.is_empty() {
@@ -68,10 +70,19 @@ impl LogContent {
         self.inflater.as_ref().is_some_and(|inflater| inflater.is_damaged)
     }
 
-    /// Returns whether an archive's trailer gives this length, modulo 2³² (RFC 1952, 2.3.1).
+    /// Returns whether an archive says that it has this length.
     pub(super) fn has_inflated_length(&self, length: u64) -> io::Result<bool> {
-        let trailer = self.file.read(self.file.stat()?.stamp.size.saturating_sub(4), 4)?;
-        Ok(length.to_le_bytes().get(..4) == Some(&trailer))
+        let stated = self.stated_length(self.file.stat()?.stamp.size)?;
+        Ok(stated.is_some_and(|stated| u64::from(stated) == length & u64::from(u32::MAX)))
+    }
+
+    /// Returns the length, modulo 2³², that a gzip file of this size has in its trailer (RFC 1952, 2.3.1).
+    pub(super) fn stated_length(&self, size: u64) -> io::Result<Option<u32>> {
+        if self.compression != Compression::Gzip {
+            return Ok(None);
+        }
+        let trailer = self.file.read(size.saturating_sub(4), 4)?;
+        Ok(trailer.first_chunk().copied().map(u32::from_le_bytes))
     }
 
     /// Returns where the content of a file ends, given that it is not before `known`. A program that preallocates its
@@ -106,19 +117,37 @@ impl LogContent {
 }
 
 impl Inflater {
+    fn new(file: OpenLogFile, compression: Compression) -> io::Result<Self> {
+        let input = FileCursor { file, offset: 0 };
+        let decoder: Box<dyn Read + Send> = match compression {
+            Compression::Xz => {
+                Box::new(XzReader::new_mem_limit(BufReader::new(input), true, XZ_MEMORY_KIB_MAX))
+            }
+            Compression::Zstd => Box::new(zstd::Decoder::new(input)?),
+            _ => Box::new(MultiGzDecoder::new(input)),
+        };
+        Ok(Self { decoder, offset: 0, is_damaged: false })
+    }
+
     fn inflate(&mut self, length: usize) -> io::Result<Vec<u8>> {
         let mut bytes = Vec::with_capacity(length);
         if !self.is_damaged
             && let Err(error) = self.decoder.by_ref().take(length as u64).read_to_end(&mut bytes)
         {
-            let kinds = [ErrorKind::InvalidInput, ErrorKind::InvalidData, ErrorKind::UnexpectedEof];
-            if !kinds.contains(&error.kind()) {
+            // Any error that is not the kernel's is the decoder's.
+            if error.raw_os_error().is_some() {
                 return Err(error);
             }
             self.is_damaged = true;
         }
         self.offset += bytes.len() as u64;
         Ok(bytes)
+    }
+}
+
+impl fmt::Debug for Inflater {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.debug_struct("Inflater").field("offset", &self.offset).finish_non_exhaustive()
     }
 }
 
@@ -130,6 +159,8 @@ impl Read for FileCursor {
     }
 }
 
+/// What `xz -9` needs.
+const XZ_MEMORY_KIB_MAX: u32 = 66 << 10;
 const SKIP_BYTES: usize = 32 << 10;
 /// More than any header that two files have in common.
 const INFLATED_PREFIX_BYTES: u64 = 1 << 20;

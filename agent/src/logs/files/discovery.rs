@@ -359,7 +359,7 @@ impl FileDiscovery {
                     state.problems.report(
                         &member.path,
                         ProblemKind::Skipped,
-                        "only gzip archives can be read",
+                        "only gzip, xz and zstd archives can be read",
                     );
                 }
             }

@@ -261,7 +261,7 @@ impl FamilyMatch {
             match *other.path == *original {
                 true => other.stat.birth_ns <= modified_ns,
                 false => {
-                    member.name.compression == Compression::Gzip
+                    member.name.compression.is_readable_archive()
                         && other.stat.stamp.modified_ns <= modified_ns
                 }
             }

@@ -29,6 +29,8 @@ pub(super) struct LogFileName {
 pub(super) enum Compression {
     None,
     Gzip,
+    Xz,
+    Zstd,
     Unsupported,
 }
 
@@ -75,9 +77,15 @@ impl Compression {
         let name = name.as_bytes();
         match name.get(without_extension(name).len()..).unwrap_or_default() {
             b".gz" => Self::Gzip,
-            b".xz" | b".bz2" | b".zst" | b".lz4" | b".zip" | b".Z" => Self::Unsupported,
+            b".xz" => Self::Xz,
+            b".zst" => Self::Zstd,
+            b".bz2" | b".lz4" | b".zip" | b".Z" => Self::Unsupported,
             _ => Self::None,
         }
+    }
+
+    pub(super) fn is_readable_archive(self) -> bool {
+        matches!(self, Self::Gzip | Self::Xz | Self::Zstd)
     }
 }
 

@@ -118,7 +118,7 @@ impl TailState {
             let to = names.iter().find_map(|name| self.table.nearest_family(name, &family.base));
 
             // Content that is older than its file comes from somewhere. By the next check it is missing there.
-            let is_moved = member.name.compression == Compression::Gzip
+            let is_moved = member.name.compression.is_readable_archive()
                 || member.stat.stamp.modified_ns < member.stat.birth_ns;
             if to.is_some()
                 || is_moved

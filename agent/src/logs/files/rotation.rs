@@ -338,7 +338,7 @@ impl TailState {
         if is_stranger || member.kinship == MemberKinship::Relative {
             let FileStat { stamp, birth_ns, .. } = member.stat;
             let written_ns = generation.stamp.modified_ns;
-            let is_archive = member.name.compression == Compression::Gzip;
+            let is_archive = member.name.compression.is_readable_archive();
             let is_distinctive = generation.fingerprint.end >= DISTINCTIVE_BYTES_MIN;
 
             // The next run of a program may print the same banner to another file.

@@ -175,6 +175,6 @@ pub(crate) const STREAMS_KEY: SettingKey = SettingKey {
     name: "agent.logs.syslog_streams_max",
     flag: "syslog-streams-max",
     env: "STROBE_SYSLOG_STREAMS_MAX",
-    default: "1000",
-    help: "Maximum number of syslog streams (pairs of host and program). Further senders share one stream.",
+    default: "10000",
+    help: "Number of syslog streams (pairs of host and program) that are batched separately. Further ones take more space.",
 };

@@ -1,7 +1,7 @@
-//! Parses syslog messages, sorts them into a bounded number of streams, and marks what was lost.
+//! Parses syslog messages, sorts them into streams, and marks what was lost.
 //!
 //! A stream is a host and a program. Each has a source of its own for as long as it is remembered, and numbers its
-//! messages from 0. Senders beyond the limit share the stream without a host, and have their names as metadata.
+//! messages from 0. Streams beyond the limit keep their labels, but share one source, which compresses less well.
 
 use super::receiver::RoundTime;
 use crate::logs::counters::LogCounters;
@@ -112,8 +112,8 @@ impl SyslogStreams {
             }
         };
         let message = SyslogMessage::parse(bytes, origin);
-        let has_stream = self.select_stream(&message, arrival.time);
-        self.write_metadata(&message, has_stream);
+        let unlisted_labels = self.select_stream(&message, arrival.time);
+        self.write_metadata(&message);
 
         let stream = self.streams.get_mut(&self.key).unwrap_or(&mut self.shared);
         stream.active_ns = arrival.time.monotonic_ns;
@@ -138,7 +138,7 @@ impl SyslogStreams {
             ..LogEntry::new(time_ns.unwrap_or(arrival.time.wall_ns), message.text)
         };
         self.batch.push(
-            &stream.labels,
+            unlisted_labels.as_ref().unwrap_or(&stream.labels),
             stream.source,
             &PlacedEntry { start: stream.messages, entry },
         );
@@ -192,8 +192,12 @@ impl SyslogStreams {
         self.has_losses = false;
     }
 
-    /// Sets the key to the message's. Returns whether that has a stream, which is added if there is room.
-    fn select_stream(&mut self, message: &SyslogMessage<'_>, time: RoundTime) -> bool {
+    /// Sets the key to the message's, and adds its stream. If there is no room for that, returns its labels.
+    fn select_stream(
+        &mut self,
+        message: &SyslogMessage<'_>,
+        time: RoundTime,
+    ) -> Option<Vec<LogLabel>> {
         let host =
             bounded_label_value(if message.host.is_empty() { &self.peer } else { message.host });
         let app =
@@ -201,7 +205,7 @@ impl SyslogStreams {
         self.key.clear();
         self.key.extend(host.iter().chain(b" ").chain(app));
         if self.streams.contains_key(&self.key) {
-            return true;
+            return None;
         }
 
         if self.streams.len() >= self.streams_max && time.monotonic_ns >= self.next_eviction_ns {
@@ -211,27 +215,23 @@ impl SyslogStreams {
             });
             if self.streams.len() >= self.streams_max {
                 log::warn!(
-                    "syslog has {} streams, so new senders share one; raise agent.logs.syslog_streams_max",
+                    "syslog has {} streams, so further ones take more space; raise agent.logs.syslog_streams_max",
                     self.streams_max
                 );
             }
         }
         if self.streams.len() >= self.streams_max {
-            return false;
+            return Some(stream_labels(host, app));
         }
         self.next_unique = self.next_unique.wrapping_add(1);
         let source = LogSourceId::new(time.wall_ns, self.next_unique);
         self.streams.insert(self.key.clone(), SyslogStream::new(host, app, source));
-        true
+        None
     }
 
-    fn write_metadata(&mut self, message: &SyslogMessage<'_>, has_stream: bool) {
+    fn write_metadata(&mut self, message: &SyslogMessage<'_>) {
         let metadata = &mut self.metadata;
         metadata.clear();
-        if !has_stream {
-            metadata.add(&[b"host"], message.host);
-            metadata.add(&[b"app"], message.app);
-        }
         metadata.add(&[b"facility"], message.facility_name().unwrap_or_default().as_bytes());
         metadata.add(&[b"severity"], message.severity_name().unwrap_or_default().as_bytes());
         metadata.add(&[b"pid"], message.process);
@@ -246,11 +246,7 @@ impl SyslogStreams {
 
 impl SyslogStream {
     fn new(host: &[u8], app: &[u8], source: LogSourceId) -> Self {
-        let mut labels = vec![LogLabel::new("input", "syslog"), bounded_label("service_name", app)];
-        if !host.is_empty() {
-            labels.push(bounded_label("host", host));
-        }
-        Self { labels, source, ..Self::default() }
+        Self { labels: stream_labels(host, app), source, ..Self::default() }
     }
 
     fn mark(&mut self, text: &str, time: RoundTime, batch: &mut RecordBatch) {
@@ -264,6 +260,14 @@ impl SyslogStream {
         batch.push_run(gap.to_run());
         self.markers += 1;
     }
+}
+
+fn stream_labels(host: &[u8], app: &[u8]) -> Vec<LogLabel> {
+    let mut labels = vec![LogLabel::new("input", "syslog"), bounded_label("service_name", app)];
+    if !host.is_empty() {
+        labels.push(bounded_label("host", host));
+    }
+    labels
 }
 
 const DEFAULT_SERVICE: &[u8] = b"syslog";

@@ -309,6 +309,7 @@ pub(crate) fn config_with(
     more: &[String],
 ) -> AgentConfig {
     let mut args = vec!["--interval=100ms".to_owned(), "--ring-slots=128".to_owned()];
+    args.push("--find-services=false".to_owned());
     args.extend_from_slice(more);
     args.push(format!("--dir={}", dir.display()));
     args.push(format!("--broker={broker}"));

@@ -5,10 +5,12 @@ use crate::alerting::AlertingServices;
 use crate::http::body::{Form, Json};
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
+use crate::storage::deleted_patterns::DeletedPatterns;
 use crate::system::clock::wall_ms;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::sync::Mutex;
 use strobe_rules::channels::ChannelSet;
 use strobe_rules::dispatch::DeliveryEntry;
@@ -38,10 +40,20 @@ pub struct ChannelList {
     pub why_not_sending: Option<Cow<'static, str>>,
     /// How many alerts fire that the filter of no added channel accepts. It is 0 if an alertmanager.yml has channels.
     pub unrouted_alerts: usize,
+    /// The first 20 of them.
+    #[serde(default)]
+    pub unrouted: Vec<UnroutedAlert>,
     pub can_change: bool,
     /// Always true: channels can be added beside an alertmanager.yml.
     pub is_editable: bool,
     pub channels: Vec<ListedChannel>,
+}
+
+/// A firing alert that no channel is sent.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct UnroutedAlert {
+    pub fingerprint: String,
+    pub labels: BTreeMap<String, String>,
 }
 
 /// One way in which a receiver is notified.
@@ -133,19 +145,25 @@ pub(crate) fn list(
 
         // A route of an alertmanager.yml that ends without a channel is meant to.
         let channels: Vec<ListedChannel> = channels.collect();
-        let mut unrouted_alerts = 0;
+        let mut unrouted = Vec::new();
         if channels.iter().all(|channel| channel.is_added) {
             let has_channel =
                 |name: &&str| channels.iter().any(|channel| channel.receiver == *name);
             let visible = call.visible(dispatcher);
-            let unrouted = visible
+            let unheard = visible
                 .alerts()
                 .filter(|alert| !alert.is_silenced() && !alert.receivers().iter().any(has_channel));
-            unrouted_alerts = unrouted.count();
+            unrouted.extend(unheard.map(|view| view.alert.labels.clone()));
         }
 
         Json(ChannelList {
-            unrouted_alerts,
+            unrouted_alerts: unrouted.len(),
+            unrouted: Vec::from_iter(unrouted.into_iter().take(UNROUTED_LISTED_MAX).map(
+                |labels| UnroutedAlert {
+                    fingerprint: labels.fingerprint().to_string(),
+                    labels: labels.0,
+                },
+            )),
             has_routing: config.has_routes(),
             why_not_sending: documents.why_not_sending().map(Cow::from),
             can_change,
@@ -160,9 +178,11 @@ pub(crate) fn log(
     Form(query): Form<DeliveryLogQuery>,
 ) -> Result<Json<DeliveryLog>, ServiceError> {
     let (name, window) = (query.channel.as_deref(), query.page.window(DEFAULT_LIMIT));
+    let deleted = DeletedPatterns::of(&call.services.log_store);
     call.services.alerts.read(|dispatcher, _| {
         let entries = dispatcher
             .deliveries()
+            .filter(|entry| !deleted.selects(&entry.group_labels, entry.at_ms - NOTICE_DELAY_MS))
             .filter(|entry| name.is_none_or(|name| is_named(&entry.channel, name)));
         let entries: Vec<_> = entries.collect();
 
@@ -259,3 +279,8 @@ fn describe(entry: &DeliveryEntry) -> ListedDelivery {
 }
 
 const NAMES_SHOWN: usize = 10;
+
+/// The resolution of a deleted pattern's alert is sent with its group's next message.
+const NOTICE_DELAY_MS: i64 = 300_000;
+
+const UNROUTED_LISTED_MAX: usize = 20;

@@ -7,6 +7,7 @@ use crate::alerting::AlertingServices;
 use crate::http::body::{Form, Json};
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
+use crate::storage::deleted_patterns::DeletedPatterns;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
@@ -81,11 +82,16 @@ pub(crate) fn list(
             && selection.matches(period.fingerprint, period.labels, period.summary)
     };
 
+    // An alert's labels and summary quote its pattern.
+    let deleted = DeletedPatterns::of(&call.services.log_store);
+    let is_kept =
+        |record: &&HistoryRecord| !deleted.selects(&record.entry.labels, record.entry.starts_ms);
+
     call.services.alerts.read(|dispatcher, _| {
         let all = dispatcher
             .alerts()
             .map(FiringPeriod::open)
-            .chain(dispatcher.history_records().map(FiringPeriod::ended));
+            .chain(dispatcher.history_records().filter(is_kept).map(FiringPeriod::ended));
         let mut periods: Vec<_> = all.filter(is_wanted).collect();
         periods.sort_by_key(|period| Reverse(period.starts_ms));
 

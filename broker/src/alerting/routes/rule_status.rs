@@ -2,6 +2,7 @@
 
 use super::rule_explanation::RuleExplanation;
 use crate::alerting::AlertingServices;
+use crate::alerting::blind_rules::BlindRuleSearch;
 use crate::alerting::rules::rule_set::RuleFileOrigin;
 use crate::alerting::visibility::VisibleRule;
 use crate::http::call::ServiceCall;
@@ -100,6 +101,7 @@ pub(super) fn list(call: &ServiceCall<'_, AlertingServices>) -> Result<ApiRespon
     let rule_set = call.services.rules.rule_set();
     let published = call.services.rules.state_of(&rule_set)?;
     let metrics = LazyCell::new(|| recent_metrics(call));
+    let search = BlindRuleSearch::new(call, LOOKUP_MS_MAX);
     let statuses = Vec::from_iter(rule_set.files.iter().map(|file| {
         Vec::from_iter(file.parsed.groups.iter().map(|group| published.status(group)))
     }));
@@ -110,8 +112,11 @@ pub(super) fn list(call: &ServiceCall<'_, AlertingServices>) -> Result<ApiRespon
     for (file, statuses) in rule_set.files.iter().zip(&statuses) {
         // Default rules are written for any fleet. One without RAID lacks nothing.
         let is_built_in = file.source.origin == RuleFileOrigin::BuiltIn;
-        let exists =
-            |name: &str| is_built_in || metrics.as_ref().is_none_or(|all| all.contains(name));
+        let exists = |name: &str| metrics.as_ref().is_none_or(|all| all.contains(name));
+        let blind_reason = |rule: &RuleDefinition| match is_built_in {
+            true => None,
+            false => rule.missing_data_reason(exists).or_else(|| search.recent_reason(rule)),
+        };
 
         // Rules run without a scope, so whoever has one could read beyond it by editing them.
         let (editable, groups_before) = (file.is_editable() && !is_limited, groups.len());
@@ -120,7 +125,7 @@ pub(super) fn list(call: &ServiceCall<'_, AlertingServices>) -> Result<ApiRespon
             let rules =
                 rules.filter_map(|it| VisibleRule::of(it, file.source.origin, call.scope()));
             let rules: Vec<_> =
-                rules.map(|rule| describe(rule, exists, adjustments, is_limited)).collect();
+                rules.map(|rule| describe(rule, blind_reason, adjustments, is_limited)).collect();
             if is_limited && rules.is_empty() {
                 continue;
             }
@@ -148,7 +153,7 @@ pub(super) fn list(call: &ServiceCall<'_, AlertingServices>) -> Result<ApiRespon
 
 fn describe<'a>(
     state: VisibleRule<'a>,
-    exists: impl Fn(&str) -> bool,
+    blind_reason: impl Fn(&RuleDefinition) -> Option<String>,
     adjustments: &RuleAdjustments,
     is_limited: bool,
 ) -> ListedRule<'a> {
@@ -157,9 +162,8 @@ fn describe<'a>(
         .partial_reason()
         .or_else(|| state.alerts().find_map(|alert| state.unknown_reason(alert)));
     let is_quiet = state.alerts().next().is_none();
-    let unknown_reason = unknown_reason
-        .map(str::to_owned)
-        .or_else(|| is_quiet.then(|| rule.missing_data_reason(exists))?);
+    let unknown_reason =
+        unknown_reason.map(str::to_owned).or_else(|| is_quiet.then(|| blind_reason(rule))?);
 
     let certain = || state.alerts().filter(|alert| alert.unknown_reason().is_none());
     let firing_count = certain().filter(|alert| alert.fired_ms.is_some()).count();

@@ -2,6 +2,7 @@
 
 use super::typed_rules::{file_name, short_duration, shorten_durations};
 use crate::alerting::AlertingServices;
+use crate::alerting::blind_rules::BlindRuleSearch;
 use crate::alerting::rule_service::{RuleFileUpload, no_such_file};
 use crate::http::body::{Form, Json};
 use crate::http::call::ServiceCall;
@@ -30,8 +31,11 @@ pub struct CompiledRule {
     pub chart_expression: String,
     pub threshold: Option<f64>,
     pub warnings: Vec<String>,
-    /// The one of `warnings` that says that the rule matches no series, if it does not.
+    /// The one of `warnings` that says that the rule matches no series or reads no lines, if that is so.
     pub missing_data: Option<String>,
+    /// A sentence for each rule of the file that cannot fire.
+    #[serde(default)]
+    pub blind_rules: Vec<String>,
 }
 
 /// The text of a rule file.
@@ -82,7 +86,14 @@ pub(crate) fn compile(
     let first_alert = file.rules().min_by_key(|rule| rule.kind != RuleKind::Alerting);
     let rule = first_alert.ok_or_else(|| ServiceError::invalid("the file has no rule"))?;
 
-    let missing_data = missing_data_warning(call, rule);
+    let search = BlindRuleSearch::new(call, CHECK_MS_MAX);
+    let own_reason = search.reason(rule);
+    let blind_rules = file.rules().filter_map(|other| {
+        let reason = if other.id == rule.id { own_reason.clone() } else { search.reason(other) };
+        Some(format!("{} cannot fire: {}", other.name, reason?))
+    });
+    let blind_rules = blind_rules.collect();
+    let missing_data = missing_data_warning(call, rule).or(own_reason);
     Ok(Json(CompiledRule {
         yaml,
         file: file_name(&rule.name),
@@ -94,9 +105,24 @@ pub(crate) fn compile(
             .iter()
             .map(|warning| explain(warning))
             .chain(missing_data.clone())
+            .chain(process_floor_warning(rule))
             .collect(),
         missing_data,
+        blind_rules,
     }))
+}
+
+/// Such a rule is mostly meant to tell that the process has died.
+fn process_floor_warning(rule: &RuleDefinition) -> Option<String> {
+    let threshold = &rule.form()["threshold"];
+    let metric = threshold["metric"].as_str().filter(|_| !threshold["below"].is_null())?;
+    let prefixes = ["strobe_process_", "strobe_service_", "process_", "namedprocess_"];
+    let mut words = metric.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
+    words.any(|word| prefixes.iter().any(|prefix| word.starts_with(prefix))).then(|| {
+        "a process that has ended has no value, so this rule stays quiet then; for that, choose \"is gone\" in the form, \
+         or use `strobe rules add --process NAME`"
+            .to_owned()
+    })
 }
 
 /// A rule with a mistyped host or label would never fire, and look like one that finds all well.
@@ -120,9 +146,13 @@ fn missing_data_warning(
 
     let found: HashSet<&str> = series.iter().map(|(labels, _)| labels.value("instance")).collect();
     let mut hosts = condition["hosts"].as_array().into_iter().flatten().filter_map(Value::as_str);
-    let collector = if condition["service"].is_null() { "container" } else { "systemd" };
+    let need = match ["container", "service"].map(|key| condition[key].is_null()) {
+        [false, _] => "its collector `container`",
+        [_, false] => "its collector `systemd`",
+        _ => "its `agent.find_services`",
+    };
     match hosts.find(|host| !found.contains(host)) {
-        Some(host) => Some(format!("the rule matches no series on {host}; check that this host is up, and that its collector `{collector}` is on")),
+        Some(host) => Some(format!("the rule matches no series on {host}; check that this host is up, and that {need} is on")),
         None => series.is_empty().then(|| "the rule matches no series now; check its metric and labels. A host's name is in the label `instance`".to_owned()),
     }
 }

@@ -14,10 +14,10 @@ use crate::system::clock::monotonic;
 use crate::system::error::BrokerError;
 use crate::system::threads::{lock, spawn};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use strobe_rules::alert::ReportedAlert;
+use strobe_rules::alert::{RESOLUTION, ReportedAlert};
 use strobe_rules::dispatch::AlertDispatcher;
 use strobe_scrape::config::PrometheusConfig;
 use strobe_scrape::relabel::relabel;
@@ -71,10 +71,11 @@ impl AlertForwarder {
             status.problems.extend(
                 destination.error.as_ref().map(|why| format!("cannot send alerts to {url}: {why}")),
             );
-            let due = destination.update(&firing, now);
+            let mut due = destination.update(&firing, now);
             if due.alerts.is_empty() {
                 continue;
             }
+            self.explain_resolutions(&mut due.alerts);
 
             let task = (Arc::clone(config), *group, url.clone(), Arc::clone(shared));
             let peers = Arc::clone(&self.alerts.peers);
@@ -86,6 +87,30 @@ impl AlertForwarder {
             destination.is_delivering = started.is_ok();
         }
         Some(status)
+    }
+
+    /// A destination has an alert as it last fired, so why it has ended is taken from the history.
+    fn explain_resolutions(&self, due: &mut [ReportedAlert]) {
+        if due.iter().all(|alert| alert.ends_ms.is_none()) {
+            return;
+        }
+        let reasons = self.alerts.read(|dispatcher, _| {
+            let explained = dispatcher.history_records().filter_map(|record| {
+                Some((
+                    (record.entry.fingerprint, record.entry.starts_ms),
+                    record.resolution.clone()?,
+                ))
+            });
+            explained.collect::<HashMap<_, _>>()
+        });
+
+        // During an outage there is no dispatcher, and only the alert about the outage ends.
+        let Ok(reasons) = reasons else { return };
+        for alert in due.iter_mut().filter(|alert| alert.ends_ms.is_some()) {
+            if let Some(reason) = reasons.get(&(alert.labels.fingerprint(), alert.starts_ms)) {
+                alert.annotations.set(RESOLUTION, reason);
+            }
+        }
     }
 
     /// Returns the alerts that this broker has to keep firing, or `None` if it has nothing to send.

@@ -1,12 +1,14 @@
 //! The threads that write to the partner: one for each WAL, so that logs never delay samples, and one for the rest.
 
 use crate::copies::link::CopyLink;
+use crate::copies::opened_copy::REDIS_ID_FILE;
 use crate::copies::service::{CopyService, wal_end, wal_ends};
 use crate::system::clock::{elapsed_ms, monotonic, sleep_until, wall_ms};
 use crate::system::threads::{lock, wake};
 use std::io;
 use std::time::{Duration, Instant};
 use strobe_copies::{HistoryMirror, MirrorSource, ScrubOutcome, StoreKind, WalMirror};
+use strobe_store::redis::CUTS_FILE;
 
 /// A pass over all files. It goes on from link to link.
 struct ScrubPass {
@@ -58,11 +60,15 @@ pub(super) fn follow_wal(service: &CopyService, store: StoreKind) {
 pub(super) fn mirror_history(service: &CopyService) {
     let parts = &service.parts;
     let files = || {
-        Ok([
-            parts.store.finished_files().map_err(io::Error::other)?,
-            parts.logs.finished_files().map_err(io::Error::other)?,
-        ]
-        .concat())
+        // Listing the segments also updates the marks by which a start notices a lost one.
+        let mut files = parts.store.finished_files().map_err(io::Error::other)?;
+        if parts.store.has_redis() {
+            files = vec![parts.config.dir.join(REDIS_ID_FILE)];
+            let cuts = parts.config.dir.join("store").join(CUTS_FILE);
+            files.extend(cuts.exists().then_some(cuts));
+        }
+        files.extend(parts.logs.finished_files().map_err(io::Error::other)?);
+        Ok(files)
     };
     let wal_ends = || wal_ends(parts);
     let pace = |bytes: u64| {

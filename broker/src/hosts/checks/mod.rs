@@ -264,12 +264,16 @@ impl HostChecks {
 
         let caveat = redirect
             .map(|status| format!("{ONLY_REDIRECT} (status {status}); check a URL to follow it"));
-        let series = result.as_ref().err().or(caveat.as_ref()).map(|reason| {
+        let mut series = result.as_ref().err().or(caveat.as_ref()).map(|reason| {
             let (check, reason) = (check.to_string(), reason_label(reason));
             labels(REASON, &[("check", &check), ("instance", name), ("reason", &reason)])
         });
 
         let key = MachineCheck { name: name.clone(), check: check.clone() };
+        if result.is_ok() && self.is_flapping(name, check) {
+            // The check is still down, so its last reason stays.
+            series = self.reasons.get(&key).cloned();
+        }
         if let Some(ended) = self.reasons.remove(&key).filter(|old| Some(old) != series.as_ref()) {
             self.live.remove(&ended);
             let samples = vec![(*at_ms, f64::from_bits(STALE))];

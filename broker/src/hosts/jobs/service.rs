@@ -14,9 +14,11 @@ use crate::settings::live::LiveSettings;
 use crate::system::clock::{elapsed_ms, monotonic, wall_ms};
 use crate::system::threads::lock;
 use sha2::{Digest, Sha256};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
+use strobe_cluster::kinds::SINCE_0_1_3;
 use strobe_cluster::kinds::job_runs::{self, FAILED, JobChange, JobRecord, JobReport};
 
 #[derive(Debug)]
@@ -118,9 +120,9 @@ impl JobService {
             return Err(ServiceError::not_found("no job has this URL; it may have been replaced"));
         };
         let message = message.trim_ascii_end();
-        let store_message = || {
+        let store_message = |exit_code| {
             let key = [job.instance.clone(), job.check.clone()];
-            self.store_message(&job, labels_of(&key)?, message)
+            self.store_message(&job, labels_of(&key)?, exit_code, message)
         };
 
         let exit_code = match suffix {
@@ -131,7 +133,7 @@ impl JobService {
             "log" => {
                 // Messages have a rate of their own, so that they cannot keep a run from being recorded.
                 self.check_rate(secret.as_bytes())?;
-                return store_message();
+                return store_message(None);
             }
             code => Some(code.parse::<u8>().map_err(|_| ServiceError::invalid("the URL may be followed by /start, /fail, or an exit code from /0 to /255"))?.into()),
         };
@@ -141,11 +143,12 @@ impl JobService {
             hash: hash.to_vec(),
             exit_code,
             broker: self.own_id()?,
+            keeps_failure: self.gate.check(SINCE_0_1_3).is_ok(),
         }))?;
 
         // The run is recorded, and an error would make the job report it again.
         if !message.is_empty()
-            && let Err(why) = store_message()
+            && let Err(why) = store_message(exit_code)
         {
             log::warn!("the message of {} of {} is not stored: {why}", job.check, job.instance);
         }
@@ -156,12 +159,17 @@ impl JobService {
         &self,
         job: &JobRecord,
         mut labels: CheckLabels,
+        exit_code: Option<u32>,
         message: &[u8],
     ) -> Result<(), ServiceError> {
         let own =
             [("service_name", "strobe-job"), ("instance", &job.instance), ("check", &job.check)];
         labels.extend(own.map(|(name, value)| (name.to_owned(), value.to_owned())));
-        self.messages.store(&labels, &String::from_utf8_lossy(message))
+
+        // By this, a notification finds the output of the run that has failed.
+        let has_failed = exit_code.is_some_and(|code| code != 0);
+        let metadata = BTreeMap::from_iter(FAILURE_METADATA.into_iter().filter(|_| has_failed));
+        self.messages.store(&labels, &metadata, &String::from_utf8_lossy(message))
     }
 
     /// A standalone broker is broker 1 of the cluster that it may found.
@@ -188,5 +196,6 @@ fn port_of(url: &str) -> Option<u16> {
     url::Url::parse(url).ok()?.port_or_known_default()
 }
 
+const FAILURE_METADATA: [(&str, &str); 2] = [("run", "failed"), ("level", "error")];
 const URL_KEY: &str = "broker.alerts.external_url";
 const REPORT_RATE: RateLimit = RateLimit { burst: 30, every_us: SECOND_US };

@@ -10,7 +10,7 @@ use crate::hosts::standing_series::StandingSeries;
 use crate::http::error::ServiceError;
 use crate::settings::job_spec::JobSpec;
 use std::collections::BTreeMap;
-use strobe_cluster::kinds::job_runs::{self, JobChange};
+use strobe_cluster::kinds::job_runs::{self, FAILED, JobChange};
 use strobe_cluster::kinds::targets::TargetRecord;
 use strobe_store::RemoteSeries;
 
@@ -25,6 +25,8 @@ pub(crate) struct JobWatch {
     turn_ms: i64,
     listened_ms: i64,
     next_deadline_ms: Option<i64>,
+    /// When the first of the failures that are shown ceases to be recent.
+    rejudge_ms: Option<i64>,
     failing_since_ms: Option<i64>,
 }
 
@@ -45,7 +47,7 @@ impl JobWatch {
     /// Returns the samples to store. While there are jobs, call it every second.
     pub(crate) fn turn(&mut self, service: &JobService, wall_ms: i64) -> Vec<RemoteSeries> {
         match (
-            self.listen(service, wall_ms).and_then(|()| self.judge(&service.plane)),
+            self.listen(service, wall_ms).and_then(|()| self.judge(&service.plane, wall_ms)),
             self.failing_since_ms,
         ) {
             (Ok(()), _) => (self.turn_ms, self.failing_since_ms) = (wall_ms, None),
@@ -94,18 +96,19 @@ impl JobWatch {
         Ok(())
     }
 
-    fn judge(&mut self, plane: &PlaneHandle) -> Result<(), ServiceError> {
+    fn judge(&mut self, plane: &PlaneHandle, wall_ms: i64) -> Result<(), ServiceError> {
         if self.specs.is_empty() {
             self.series.replace(BTreeMap::new());
             return Ok(());
         }
         let mark = Some(plane.read(job_runs::mark)?);
-        if mark == self.mark {
+        if mark == self.mark && self.rejudge_ms.is_none_or(|at_ms| wall_ms < at_ms) {
             return Ok(());
         }
 
         let states = plane.read(JobStates::of)?;
         (self.mark, self.next_deadline_ms) = (mark, None);
+        self.rejudge_ms = None;
         let mut values = BTreeMap::new();
         for (key @ [instance, check], spec) in &self.specs {
             let verdict = states.judge(key, spec);
@@ -131,14 +134,32 @@ impl JobWatch {
                     .into_iter()
                     .filter_map(|(metric, value)| Some((series(metric, ""), value?))),
             );
-            values
-                .extend(verdict.reason.map(|reason| (series(REASON, &reason_label(&reason)), 1.0)));
+
+            // Without this, a success would end a failure before the rule has fired for it.
+            let mut reason = verdict.reason;
+            let recent_until_ms = verdict.record.failed_ms + RECENT_FAILURE_MS;
+            if !verdict.is_down && wall_ms < recent_until_ms {
+                self.rejudge_ms = self.rejudge_ms.into_iter().chain([recent_until_ms]).min();
+                values.insert(series(FAILED_RECENTLY, ""), 1.0);
+                reason = Some(overtaken_failure(verdict.record.failed_code));
+            }
+            values.extend(reason.map(|reason| (series(REASON, &reason_label(&reason)), 1.0)));
         }
         self.series.replace(values);
         Ok(())
     }
 }
 
+fn overtaken_failure(exit_code: u32) -> String {
+    match exit_code {
+        FAILED => "a run reported a failure, and a later one succeeded".to_owned(),
+        code => format!("a run ended with exit code {code}, and a later one succeeded"),
+    }
+}
+
+const FAILED_RECENTLY: &str = "strobe_check_failed_recently";
+/// `CheckFailing` resolves when every attempt of this time has passed.
+const RECENT_FAILURE_MS: i64 = 180_000;
 pub(crate) const UNWATCHED: &str = "Strobe cannot store its reports";
 const LAST_RUN: &str = "strobe_check_last_run_timestamp_seconds";
 /// An outage counts from the last of these records, and so from up to this long before it began.

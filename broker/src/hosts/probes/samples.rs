@@ -9,7 +9,7 @@ use std::time::Duration;
 use strobe_store::RemoteSeries;
 
 /// A value of one of a probe's series. It is kept until the next attempt, so it is small.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct ProbeSample {
     pub(super) metric: &'static str,
     /// A label besides `job`, `instance` and `check`.

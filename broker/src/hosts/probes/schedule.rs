@@ -9,7 +9,7 @@
 //! sites cannot delay a live one. A turn that a probe misses is counted.
 
 use super::attempt::{ProbeId, ProbeJob, ProbeResult};
-use super::samples::{DOWN, ProbeSample, STRIKES, samples_of};
+use super::samples::{DOWN, ProbeSample, REASON, STRIKES, samples_of};
 use crate::hosts::checks::LookoutCounts;
 use crate::hosts::flapping::FlapDetector;
 use crate::settings::check_spec::{AnyCheck, ProbeSpec};
@@ -183,6 +183,10 @@ impl ProbeSchedule {
         }
 
         let mut latest = samples_of(&job.spec.kind, result);
+        if probe.flaps.is_flapping() && result.failure.is_none() {
+            // The check is still down, so its last reason stays.
+            latest.extend(probe.latest.iter().filter(|old| old.metric == REASON).cloned());
+        }
         latest.push(ProbeSample::new(STRIKES, probe.strikes));
         latest.extend(probe.is_down.map(|is_down| ProbeSample::new(DOWN, is_down)));
         let has_ended = |old: &&ProbeSample| !latest.iter().any(|new| new.is_same_series(old));

@@ -8,7 +8,7 @@ use crate::http::body::{Form, Json, PlainText};
 use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
 use crate::settings::check_spec::AnyCheck;
-use crate::settings::job_spec::JobSpec;
+use crate::settings::job_spec::{JobSpec, TITLE_LABEL};
 use crate::system::clock::wall_ms;
 use regex::Regex;
 use schemars::JsonSchema;
@@ -99,6 +99,17 @@ pub(crate) fn add(
             )));
         }
     };
+
+    let title = check.job().and_then(|_| job_title(&form.address.check));
+    let title = title.filter(|title| JobSpec::named(title).is_none());
+    if let Some(title) = title.filter(|title| *title != name) {
+        // A list of labels cannot have these characters, so they are percent-encoded.
+        let title = title.replace('%', "%25").replace(',', "%2C").replace('"', "%22");
+        let mut labels = check.labels.clone();
+        labels.insert(TITLE_LABEL.to_owned(), title);
+        let pairs = Vec::from_iter(labels.iter().map(|(name, value)| format!("{name}={value}")));
+        check.set_option("labels", &pairs.join(",")).map_err(ServiceError::invalid)?;
+    }
 
     let replaced = form.replaces.as_deref().map(parse).transpose()?.map(|old| old.label());
     if replaced.as_ref().is_some_and(|old| old.starts_with("job:") && *old != check.label()) {

@@ -1,10 +1,9 @@
 //! Stores a label that has too many values as structured metadata, so that its lines are kept in few streams.
 //!
 //! Values that are known stay labels, and only new ones are demoted. A value is forgotten after one to two hours
-//! without use. A stream lists what was demoted from it in [`DEMOTED_LABEL`], from which queries warn.
+//! without use. A stream lists what was demoted from it in [`DEMOTED_LABEL`], by which readers restore it.
 //!
-//! Rules and rights select by labels, and cannot see metadata. So a label stays if the stream owes it its retention,
-//! its durability, or a reader.
+//! A label stays if the stream owes it its retention, its durability, or a reader, so that such lines are stored apart.
 //!
 //! Values are counted for each *owner*: the limited writers who may have sent a stream. So none of them can get the labels
 //! of another team demoted.
@@ -15,6 +14,7 @@ use foldhash::fast::RandomState;
 use std::collections::{HashMap, HashSet};
 use std::hash::BuildHasher;
 use strobe_formats::log_push::{PushedStream, SERVICE_NAME};
+use strobe_log_store::DEMOTED_LABEL;
 use strobe_promql::LabelScope;
 use strobe_wire::limits::LABEL_VALUE_BYTES_MAX;
 use strobe_wire::logs::{
@@ -270,8 +270,6 @@ fn demote(stream: &mut PushedStream, demoted: &[LogLabel]) -> bool {
     true
 }
 
-/// Names, comma-separated, the labels that a stream's entries have as metadata instead.
-pub(crate) const DEMOTED_LABEL: &str = "strobe_demoted";
 /// Owners that are no hash.
 const NO_WRITER: u64 = 0;
 const OTHER_WRITERS: u64 = 1;

@@ -131,7 +131,7 @@ impl RunningDeletion {
                 };
                 let mut page = DeletedPage::default();
                 let end = lines.read(connection, &mut |stream, scanned| {
-                    if filter.matches(scanned.placed.entry.text) {
+                    if selection.selects(scanned) && filter.matches(scanned.placed.entry.text) {
                         page.add(stream, scanned.key(), scanned.placed.entry.text);
                     }
                     ControlFlow::Continue(())

@@ -13,12 +13,11 @@ use std::collections::HashMap;
 use std::ops::{ControlFlow, Range};
 use std::time::Duration;
 use strobe_log_store::{
-    EntryContent, LineFilter, LogStream, ScanOrder, ScanRequest, ScannedEntry, StreamVolume,
+    EntryContent, LineFilter, ScanOrder, ScanRequest, ScannedEntry, StreamMatch, StreamVolume,
 };
 use strobe_logql::{LogArchive, LogQueryError};
 use strobe_promql::Deadline;
 use strobe_store::LabelMatcher;
-use strobe_wire::logs::LogEntry;
 
 /// The archive for one request. It connects only if the request reaches back far enough.
 #[derive(Debug)]
@@ -223,12 +222,15 @@ impl LogArchive for MysqlArchiveReader<'_> {
             if request.order == ScanOrder::Backward {
                 days.reverse();
             }
+            let mut visit = |scanned: &ScannedEntry<'_>| {
+                if selection.selects(scanned) { visit(scanned) } else { ControlFlow::Continue(()) }
+            };
             for day in days {
                 deadline.elapsed_ms()?;
                 let streams = &session.streams_of(&selection, day)?;
                 let request =
                     ScanRequest { time_ns: occupied(streams, &time_ns), ..request.clone() };
-                if session.scan_day(streams, &request, deadline, visit)?.is_break() {
+                if session.scan_day(streams, &request, deadline, &mut visit)?.is_break() {
                     break;
                 }
             }
@@ -251,7 +253,10 @@ impl ReadSession {
         let mut streams = selection.streams(&mut self.connection, day)?;
         streams.retain(|_, archived| {
             let local_ns = self.cutoffs.cutoff_ns(&archived.stream).max(self.incomplete_before_ns);
-            let past = self.past_expiries.iter().filter(|it| it.streams.matches(&archived.stream));
+            let past = self
+                .past_expiries
+                .iter()
+                .filter(|it| it.streams.selector.may_select(&archived.stream.labels));
             let local_ns = past.map(|it| it.before_ns).fold(local_ns, i64::max);
 
             let volume = share(archived, &(i64::MIN..local_ns.saturating_add(OVERLAP_NS)));
@@ -326,7 +331,7 @@ impl ReadSession {
                 let entry = &scanned.placed.entry;
                 let is_wanted = streams.get(&id).is_some_and(|it| entry.time_ns < it.time_ns.end)
                     && (entry.marks.is_gap || request.filter.matches(entry.text))
-                    && !self.deletions.iter().any(|it| it.hides(scanned.stream, entry));
+                    && !self.deletions.iter().any(|it| it.hides(scanned));
                 if is_wanted { visit(scanned) } else { ControlFlow::Continue(()) }
             })?;
             match end {
@@ -342,16 +347,17 @@ impl ReadSession {
 }
 
 impl PendingDeletion {
-    fn hides(&self, stream: &LogStream, entry: &LogEntry<'_>) -> bool {
+    fn hides(&self, scanned: &ScannedEntry<'_>) -> bool {
+        let entry = &scanned.placed.entry;
         self.time_ns.contains(&entry.time_ns)
-            && self.streams.matches(stream)
+            && self.streams.selects(scanned)
             && self.filter.matches(entry.text)
     }
 
     fn covers(&self, archived: &ArchivedStream) -> bool {
         self.filter.is_empty()
             && intersection(&self.time_ns, &archived.time_ns) == archived.time_ns
-            && self.streams.matches(&archived.stream)
+            && self.streams.selector.test(&archived.stream.labels) == StreamMatch::Everything
     }
 }
 

@@ -10,7 +10,9 @@ use mysql::{Conn, Row, Value};
 use std::collections::HashMap;
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
-use strobe_log_store::{LineCondition, LineTest, LogStream, ScanOrder, ScannedEntry};
+use strobe_log_store::{
+    DEMOTED_LABEL, LineCondition, LineTest, LogStream, ScanOrder, ScannedEntry, StreamSelector,
+};
 use strobe_store::{CompiledMatcher, LabelMatcher, MatchOp};
 use strobe_wire::logs::{
     EntryKey, EntryMarks, LogEntry, LogLevel, LogMetadata, MetadataField, PlacedEntry, PositionUnit,
@@ -19,8 +21,8 @@ use strobe_wire::logs::{
 /// A stream selector, for the database and for the broker.
 #[derive(Debug)]
 pub(super) struct StreamSelection {
-    compiled: Vec<CompiledMatcher>,
-    /// Texts that the JSON of a selected stream's labels contains.
+    pub(super) selector: StreamSelector,
+    /// Texts that the JSON of a selected stream's labels contains, unless it has demoted labels.
     fragments: Vec<String>,
 }
 
@@ -76,22 +78,23 @@ struct LineRow {
 
 impl StreamSelection {
     pub(super) fn new(matchers: &[LabelMatcher]) -> Result<Self, MysqlError> {
-        let compiled = matchers.iter().map(CompiledMatcher::new).collect::<Result<Vec<_>, _>>();
-        let compiled = compiled.map_err(|why| MysqlError::Refused(why.to_string()))?;
+        let selector =
+            StreamSelector::new(matchers).map_err(|why| MysqlError::Refused(why.to_string()))?;
 
-        let required = matchers.iter().zip(&compiled).filter(|(_, it)| !it.matches(""));
-        let fragments = required.take(PUSHED_TESTS_MAX).map(|(matcher, _)| {
+        let is_required =
+            |matcher: &&LabelMatcher| CompiledMatcher::new(matcher).is_ok_and(|it| !it.matches(""));
+        let fragments = matchers.iter().filter(is_required).take(PUSHED_TESTS_MAX).map(|matcher| {
             let LabelMatcher { name, op, value } = matcher;
             match op {
                 MatchOp::Equal => member_json(MetadataField { name, value }),
                 _ => format!("{}:", serde_json::Value::from(name.as_str())),
             }
         });
-        Ok(Self { fragments: fragments.collect(), compiled })
+        Ok(Self { fragments: fragments.collect(), selector })
     }
 
-    pub(super) fn matches(&self, stream: &LogStream) -> bool {
-        self.compiled.iter().all(|matcher| matcher.matches(stream.label(&matcher.name)))
+    pub(super) fn selects(&self, scanned: &ScannedEntry<'_>) -> bool {
+        self.selector.selects(&scanned.stream.labels, scanned.placed.entry.metadata)
     }
 
     /// Returns the days of the time range that may have a selected stream, oldest first.
@@ -137,7 +140,7 @@ impl StreamSelection {
                 i64,
             ) = mysql::from_row_opt(row?).map_err(|_| malformed())?;
             let stream = Arc::new(LogStream::new(parse_fields(&labels).ok_or_else(malformed)?));
-            if !self.matches(&stream) {
+            if !self.selector.may_select(&stream.labels) {
                 continue;
             }
 
@@ -157,7 +160,10 @@ impl StreamSelection {
         let mut filter = SqlFilter::default();
         filter.require("day BETWEEN ? AND ?", days.map(UtcDay::value));
         for fragment in &self.fragments {
-            filter.require("LOCATE(?, CAST(labels AS BINARY)) > 0", [fragment.into()]);
+            filter.require(
+                "(LOCATE(?, CAST(labels AS BINARY)) > 0 OR LOCATE(?, CAST(labels AS BINARY)) > 0)",
+                [fragment.into(), DEMOTED_LABEL.into()],
+            );
         }
         filter
     }

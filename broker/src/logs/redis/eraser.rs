@@ -1,8 +1,7 @@
 //! Applies deletion requests to lines that have left the store.
 
 use std::ops::Range;
-use strobe_log_store::{LineFilter, LogDeletion, LogStoreError};
-use strobe_store::CompiledMatcher;
+use strobe_log_store::{LineFilter, LogDeletion, LogStoreError, StreamSelector};
 use strobe_wire::logs::{LogEntry, LogLabel};
 
 /// Compiled deletions.
@@ -11,7 +10,7 @@ pub(super) struct LineEraser(Vec<CompiledDeletion>);
 
 #[derive(Debug)]
 struct CompiledDeletion {
-    matchers: Vec<CompiledMatcher>,
+    streams: StreamSelector,
     filter: LineFilter,
     time_ns: Range<i64>,
 }
@@ -20,9 +19,8 @@ impl LineEraser {
     pub(super) fn new(deletions: &[&LogDeletion]) -> Result<Self, LogStoreError> {
         let mut compiled = Vec::new();
         for deletion in deletions {
-            let matchers = deletion.matchers.iter().map(CompiledMatcher::new);
             compiled.push(CompiledDeletion {
-                matchers: matchers.collect::<Result<_, _>>()?,
+                streams: StreamSelector::new(&deletion.matchers)?,
                 filter: LineFilter::new(&deletion.conditions)?,
                 time_ns: deletion.time_ns.clone(),
             });
@@ -36,7 +34,9 @@ impl LineEraser {
     }
 
     pub(super) fn erases(&self, labels: &[LogLabel], entry: &LogEntry<'_>) -> bool {
-        self.candidates(labels, entry.time_ns).any(|each| each.filter.matches(entry.text))
+        self.candidates(labels, entry.time_ns).any(|each| {
+            each.streams.selects(labels, entry.metadata) && each.filter.matches(entry.text)
+        })
     }
 
     /// Returns whether a line whose text is not known in full could be deleted.
@@ -49,11 +49,7 @@ impl LineEraser {
         labels: &[LogLabel],
         time_ns: i64,
     ) -> impl Iterator<Item = &CompiledDeletion> {
-        let holds = move |matcher: &CompiledMatcher| {
-            let label = labels.iter().find(|label| label.name == matcher.name);
-            matcher.matches(label.map_or("", |label| &label.value))
-        };
         let in_time = self.0.iter().filter(move |each| each.time_ns.contains(&time_ns));
-        in_time.filter(move |each| each.matchers.iter().all(holds))
+        in_time.filter(move |each| each.streams.may_select(labels))
     }
 }

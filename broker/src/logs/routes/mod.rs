@@ -13,6 +13,7 @@ mod push;
 mod push_body;
 mod push_bulk;
 mod push_client;
+mod push_influx;
 mod push_rights;
 mod query;
 mod query_table;

@@ -2,7 +2,7 @@
 //!
 //! Errors are plain text, which senders put into their own logs.
 
-use super::push_rights::{stream_violation, violation};
+use super::push_rights::{remove_forbidden, stream_violation};
 use crate::http::call::ServiceCall;
 use crate::http::pushed_body::{decompress, expand_within, refusal};
 use crate::http::response::text_with_status;
@@ -12,8 +12,10 @@ use crate::logs::ingest::admit::fill_levels;
 use crate::logs::ingest::counts::LogIngestEvent;
 use crate::logs::{LogReply, LogServices};
 use crate::system::clock::wall_ns;
-use crate::system::request_memory::REQUEST_MEMORY;
+use crate::system::request_memory::{REQUEST_MEMORY, RequestMemory};
+use std::collections::HashMap;
 use std::hash::BuildHasher;
+use std::rc::Rc;
 use std::sync::mpsc::SyncSender;
 use strobe_formats::log_push::{PUSH_BYTES_MAX, PushCollector, PushError, PushPolicy, PushedLogs};
 use strobe_wire::logs::LogLabel;
@@ -26,6 +28,8 @@ pub(super) struct StoredPush<T> {
     pub(super) rejected: u64,
     /// How many entries were rejected, and why the first was.
     pub(super) rejection: Option<String>,
+    /// Why entries that the decoder had accepted were rejected, by their keys.
+    pub(super) forbidden: HashMap<u64, Rc<str>>,
 }
 
 /// Decodes a request's body and stores its entries. The error is the response to send.
@@ -33,6 +37,19 @@ pub(super) struct StoredPush<T> {
 /// `known_keys` gets the keys of the entries that were stored before.
 pub(super) fn store<T>(
     call: &ServiceCall<'_, LogServices>,
+    known_keys: Option<SyncSender<Vec<u64>>>,
+    decode: impl Fn(&[u8], &mut PushCollector<'_>) -> Result<T, PushError>,
+) -> Result<StoredPush<T>, ApiResponse> {
+    let mut memory = REQUEST_MEMORY.lease();
+    let body = decompress(call.request, &mut memory).inspect_err(|it| count_failure(call, it))?;
+    store_body(call, &body, &mut memory, known_keys, decode)
+}
+
+/// Like [`store`], for a body that is decompressed.
+pub(super) fn store_body<T>(
+    call: &ServiceCall<'_, LogServices>,
+    body: &[u8],
+    memory: &mut RequestMemory<'static>,
     known_keys: Option<SyncSender<Vec<u64>>>,
     decode: impl Fn(&[u8], &mut PushCollector<'_>) -> Result<T, PushError>,
 ) -> Result<StoredPush<T>, ApiResponse> {
@@ -56,18 +73,12 @@ pub(super) fn store<T>(
         (!collector.is_over_room()).then(|| decoded.map(|decoded| (decoded, collector.finish())))
     };
 
-    let mut memory = REQUEST_MEMORY.lease();
-    let (decoded, PushedLogs { streams, mut rejected, mut first_rejection }) =
-        decompress(call.request, &mut memory)
-            .and_then(|body| {
-                expand_within(&mut memory, &body, PUSH_BYTES_MAX, |room| collect(&body, room))
-            })
-            .and_then(|collected| {
-                collected.unwrap_or(Err(PushError::TooLarge)).map_err(|why| refusal(&why))
-            })
-            .inspect_err(|failure| {
-                _ = ingest.counts().add(LogIngestEvent::Malformed, u64::from(failure.status < 500));
-            })?;
+    let (decoded, pushed) = expand_within(memory, body, PUSH_BYTES_MAX, |room| collect(body, room))
+        .and_then(|collected| {
+            collected.unwrap_or(Err(PushError::TooLarge)).map_err(|why| refusal(&why))
+        })
+        .inspect_err(|failure| count_failure(call, failure))?;
+    let PushedLogs { streams, mut rejected, mut first_rejection, temporary_keys } = pushed;
     let mut streams = match pipelines.process_pushed(streams, now_ns) {
         Ok(streams) => streams,
         Err(reply) => return Err(failure_response(reply).expect("an error is never `Stored`")),
@@ -83,18 +94,18 @@ pub(super) fn store<T>(
     }
 
     // A pipeline may have changed the labels that the sender's rights were checked against.
-    streams.retain(|stream| {
-        if stream.entries.is_empty() {
-            return true;
-        }
-        let Some(why) = violation(call.scope(), &stream.labels, &stream.entries) else {
-            return true;
-        };
-        let cause = if forbid(&stream.labels).is_some() { "after the log pipelines, " } else { "" };
-        rejected += stream.entries.len() as u64;
-        first_rejection.get_or_insert_with(|| format!("{cause}{why}"));
-        false
-    });
+    let mut forbidden = HashMap::new();
+    for stream in &mut streams {
+        remove_forbidden(call.scope(), stream, &mut |key, why| {
+            rejected += 1;
+            first_rejection.get_or_insert_with(|| why.to_string());
+            forbidden.insert(key, why);
+        });
+    }
+    if !temporary_keys.is_empty() {
+        let keys = streams.iter_mut().flat_map(|stream| &mut stream.keys);
+        keys.filter(|key| temporary_keys.contains(key)).for_each(|key| *key = 0);
+    }
 
     // Here the lines are still in the cache, and the one writer has less to do.
     streams.iter_mut().for_each(|stream| fill_levels(&stream.labels, &mut stream.entries));
@@ -109,7 +120,11 @@ pub(super) fn store<T>(
     let rejection = first_rejection.map(|why| {
         format!("entries rejected: {rejected}; all others were stored. The first: {why}")
     });
-    Ok(StoredPush { decoded, rejected, rejection })
+    Ok(StoredPush { decoded, rejected, rejection, forbidden })
+}
+
+fn count_failure(call: &ServiceCall<'_, LogServices>, failure: &ApiResponse) {
+    call.services.ingest.counts().add(LogIngestEvent::Malformed, u64::from(failure.status < 500));
 }
 
 /// Returns what is the same when a sender repeats a request.

@@ -90,6 +90,7 @@ pub(super) fn document(call: &ServiceCall<'_, LogServices>) -> Result<ApiRespons
             index: options.index.clone().unwrap_or_default(),
             id: id.clone(),
             rejection: None,
+            entry_key: 0,
         };
         elasticsearch::decode_document(&mut item, body, &options, collector).map(|()| vec![item])
     };
@@ -144,15 +145,12 @@ fn store_items(
     respond: fn(Vec<BulkItemResult<'_>>) -> ApiResponse,
 ) -> ApiResponse {
     let (sender, known_keys) = sync_channel(1);
-    let StoredPush { decoded: items, rejected, rejection } = match store(call, Some(sender), decode)
-    {
+    let StoredPush { decoded: mut items, forbidden, .. } = match store(call, Some(sender), decode) {
         Ok(stored) => stored,
         Err(response) => return response,
     };
-    // What is rejected after the pipelines can no longer be told by its item.
-    let marked = items.iter().filter(|item| item.rejection.is_some()).count();
-    if let Some(why) = rejection.filter(|_| rejected > marked as u64) {
-        return response::text_with_status(400, &why);
+    for item in items.iter_mut().filter(|item| item.rejection.is_none()) {
+        item.rejection = forbidden.get(&item.entry_key).map(ToString::to_string);
     }
 
     let mut known: HashSet<u64> = known_keys.try_iter().flatten().collect();

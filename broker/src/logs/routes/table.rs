@@ -1,6 +1,6 @@
 //! This feature's routes, in the order of the documentation.
 
-use super::{compact, handover, push, push_bulk, push_client, query_table};
+use super::{compact, handover, push, push_bulk, push_client, push_influx, query_table};
 use crate::http::handler::{ServiceHandler, route};
 use crate::http::response::JSON;
 use crate::http::route_entry::RouteAccess::{Administer, Ingest, Peer};
@@ -11,12 +11,31 @@ use crate::logs::LogServices;
 use crate::logs::handover::{CAPACITY_PATH, INHERITED_KEYS_PATH, ROOM_PATH, SEGMENT_PATH};
 use crate::logs::routes::peer_push;
 use crate::logs::stream_owners::{PEER_PUSH_KEYS_PATH, PEER_PUSH_PATH};
+use crate::metrics::routes::influx;
 
 pub(crate) fn routes() -> Vec<RouteEntry<ServiceHandler<LogServices>>> {
     let mut all = Vec::from_iter(query_table::routes());
     all.extend(push_routes());
+    all.extend(influx_routes());
     all.extend(storage_routes());
     all
+}
+
+fn influx_routes() -> [RouteEntry<ServiceHandler<LogServices>>; 3] {
+    let write = |path, summary| {
+        route(Post, path, Ingest, Filtered, push_influx::write)
+            .summary(summary)
+            .query_string(influx::WRITE_PARAMS)
+            .body("text/plain")
+    };
+    [
+        write(
+            "/write",
+            "Stores Influx line protocol: numbers as samples, and strings as log lines.",
+        ),
+        write("/api/v2/write", "The same, at the path of InfluxDB 2."),
+        write(influx::THIRD_VERSION_PATH, "The same, at the path of InfluxDB 3."),
+    ]
 }
 
 #[rustfmt::skip] // The first line of an entry is a row of the table, even if it is a little long.

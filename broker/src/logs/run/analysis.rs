@@ -94,7 +94,7 @@ impl AnalysisLoop {
             _ => MiningEffort::AllLines,
         };
         let before = self.follower.cursor.sequence;
-        let missed = self.follower.read(&self.store, &mut |scanned| {
+        let missed = self.follower.read_as_sent(&self.store, &mut |scanned| {
             let entry = &scanned.placed.entry;
 
             // The lock is taken for each line, so that a long pass does not hold up a new pattern.

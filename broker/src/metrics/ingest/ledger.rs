@@ -56,5 +56,5 @@ pub(super) fn now_ns(now_ms: i64) -> i64 {
 }
 
 /// The reasons for a loss that agents are known to give.
-const AGENT_REASONS: [&str; 6] =
-    ["ring_full", "oversize", "malformed", "spool_full", "thinned", "no_schema"];
+const AGENT_REASONS: [&str; 7] =
+    ["ring_full", "oversize", "malformed", "spool_full", "thinned", "no_schema", "killed"];

@@ -5,21 +5,20 @@ use crate::http::call::ServiceCall;
 use crate::http::error::ServiceError;
 use crate::http::form::FormParams;
 use crate::http::param::RouteParam;
-use crate::http::pushed_body::{decompress, expand_within};
+use crate::http::pushed_body::decompress;
 use crate::http::requester::Requester;
 use crate::http::response::{self, JSON, text_with_status};
 use crate::metrics::MetricServices;
-use crate::metrics::remote_write::expanded_bytes_max;
+use crate::metrics::influx_points::{self, PointContext, StoredPoints};
 use crate::metrics::write_outcome::WriteOutcome;
-use crate::system::clock::wall_ms;
+use crate::metrics::write_service::WriteService;
+use crate::system::clock::wall_ns;
 use crate::system::request_memory::REQUEST_MEMORY;
 use serde_json::json;
-use strobe_formats::line_metrics::influx::{InfluxPolicy, decode, unit_ns};
-use strobe_formats::remote_write::WrittenLabel;
-use strobe_formats::remote_write::builder::ExpansionError;
+use strobe_formats::line_metrics::influx::{TextPoint, unit_ns};
 use strobe_wire::message::{ApiRequest, ApiResponse};
 
-pub(super) const WRITE_PARAMS: &[RouteParam] = &[
+pub(crate) const WRITE_PARAMS: &[RouteParam] = &[
     RouteParam::text("db", "The value of the label `db`."),
     RouteParam::text("bucket", "The same."),
     RouteParam::text(
@@ -28,8 +27,14 @@ pub(super) const WRITE_PARAMS: &[RouteParam] = &[
     ),
 ];
 
-pub(super) fn write(call: &ServiceCall<'_, MetricServices>) -> Result<ApiResponse, ServiceError> {
-    Ok(match store(call) {
+/// Stores a request's numbers. `store_texts` gets the points that have strings, and the body that they are from, and
+/// says if it has rejected some.
+pub(crate) fn write<S>(
+    writes: &WriteService,
+    call: &ServiceCall<'_, S>,
+    store_texts: impl FnOnce(&[TextPoint], &[u8]) -> Result<Option<String>, ApiResponse>,
+) -> ApiResponse {
+    match store(writes, call, store_texts) {
         Ok(WriteOutcome::Stored | WriteOutcome::Superseded) => response::no_content(),
         Ok(WriteOutcome::Refused(refusal)) => {
             let advice = if refusal.has_old_samples {
@@ -43,7 +48,7 @@ pub(super) fn write(call: &ServiceCall<'_, MetricServices>) -> Result<ApiRespons
         }
         Ok(WriteOutcome::Failed(why)) => failure(503, &why),
         Err(failed) => failure(failed.status, &String::from_utf8_lossy(failed.body.trim_ascii())),
-    })
+    }
 }
 
 pub(super) const QUERY_PARAMS: &[RouteParam] = &[RouteParam::text("q", "The statement.")];
@@ -55,6 +60,12 @@ pub(super) fn query(call: &ServiceCall<'_, MetricServices>) -> Result<ApiRespons
     } else {
         failure(400, "InfluxQL is not supported; use PromQL at /api/v1/query")
     })
+}
+
+/// Reads the points that another broker has passed on. That one stores their strings.
+pub(super) fn of_peer(call: &ServiceCall<'_, MetricServices>) -> Result<ApiResponse, ServiceError> {
+    let stored = influx_points::store_passed(&call.services.writes, &call.request.body);
+    stored.ok_or_else(|| ServiceError::invalid("a forwarded write is malformed"))
 }
 
 /// Some Influx clients can send a password only in the URL.
@@ -69,27 +80,31 @@ pub(crate) fn requester_with_password(
     Some(requester.clone().with_authorization(Some(login)))
 }
 
-fn store(call: &ServiceCall<'_, MetricServices>) -> Result<WriteOutcome, ApiResponse> {
-    let writes = &call.services.writes;
+fn store<S>(
+    writes: &WriteService,
+    call: &ServiceCall<'_, S>,
+    store_texts: impl FnOnce(&[TextPoint], &[u8]) -> Result<Option<String>, ApiResponse>,
+) -> Result<WriteOutcome, ApiResponse> {
     check_loop(writes, call.requester)?;
+    let origin = origin_of(call.requester)?;
     let database = call.form.optional("db").or_else(|| call.form.optional("bucket"));
     let unstated = if call.request.path == THIRD_VERSION_PATH { "auto" } else { "ns" };
-    let policy = InfluxPolicy {
-        now_ms: wall_ms(),
-        unit_ns: unit_ns(call.form.optional("precision").unwrap_or(unstated))
+    let precision = unit_ns(call.form.optional("precision").unwrap_or(unstated));
+    let context = PointContext {
+        now_ns: wall_ns(),
+        unit_ns: precision
             .ok_or_else(|| text_with_status(400, "invalid precision; use ns, us, ms, s, m or h"))?,
-        label: database.filter(|it| !it.is_empty()).map(|value| WrittenLabel { name: "db", value }),
-        plain_field: None,
-        expanded_bytes_max: expanded_bytes_max(),
+        database: database.filter(|it| !it.is_empty()).map(str::to_owned),
+        tenant: origin.tenant.clone(),
     };
 
     let mut memory = REQUEST_MEMORY.lease();
     let body = decompress(call.request, &mut memory)?;
-    let decode =
-        |expanded_bytes_max| decode(&body, InfluxPolicy { expanded_bytes_max, ..policy }).ok();
-    let lines = expand_within(&mut memory, &body, policy.expanded_bytes_max, decode)?;
-    let lines = lines.ok_or_else(|| text_with_status(413, &ExpansionError.to_string()))?;
-    Ok(writes.route_lines(lines, &origin_of(call.requester)?))
+    let StoredPoints { samples, texts } = context.route(writes, &body, &origin, &mut memory)?;
+    let has_lines = !texts.is_empty() && !matches!(samples, WriteOutcome::Failed(_));
+    let rejection = if has_lines { store_texts(&texts, &body)? } else { None };
+    let rejection = rejection.map(|why| WriteOutcome::malformed(format!("strings: {why}")));
+    Ok(WriteOutcome::join([samples].into_iter().chain(rejection)))
 }
 
 fn failure(status: u16, why: &str) -> ApiResponse {
@@ -102,4 +117,4 @@ fn failure(status: u16, why: &str) -> ApiResponse {
     response::new(status, JSON, json!({"code": code, "error": why, "message": why}).to_string())
 }
 
-pub(super) const THIRD_VERSION_PATH: &str = "/api/v3/write_lp";
+pub(crate) const THIRD_VERSION_PATH: &str = "/api/v3/write_lp";

@@ -9,9 +9,11 @@ use crate::http::response::{self, JSON, text_with_status};
 use crate::http::tenant::TENANT_LABEL;
 use crate::metrics::MetricServices;
 use crate::metrics::otlp_senders::NO_GRPC;
+use crate::metrics::point_claims::{CheckObstacle, EXPORT_INTERVAL_MS_MAX, StartFindings};
 use crate::metrics::remote_write::{EXPANDED_BYTES_MAX, expanded_bytes_max, time_bounds};
 use crate::metrics::series_intake::WriteOrigin;
 use crate::metrics::unnamed_processes::RequestProcesses;
+use crate::metrics::write_error::WriteError;
 use crate::metrics::write_outcome::{WriteOutcome, WriteRefusal};
 use crate::metrics::write_service::WriteService;
 use crate::system::clock::wall_ms;
@@ -25,7 +27,7 @@ use std::sync::atomic::Ordering;
 use strobe_formats::log_push::PushError;
 use strobe_formats::log_push::otlp::{partial_success, status};
 use strobe_formats::otlp_metrics::{
-    OtlpMetrics, OtlpPolicy, count_spans, decode_json, decode_protobuf,
+    JobSplit, OtlpMetrics, OtlpPolicy, count_spans, decode_json, decode_protobuf,
 };
 use strobe_formats::remote_write::builder::MessageBuilder;
 use strobe_promql::NAME;
@@ -40,6 +42,13 @@ struct RejectedPoints {
 struct OtlpRequest<'b> {
     body: &'b [u8],
     is_json: bool,
+}
+
+/// A request that has been decoded once.
+struct CheckedRequest {
+    decoded: OtlpMetrics,
+    /// Whether `decoded` has all its messages.
+    is_whole: bool,
 }
 
 /// The remote-write messages for some of a request's points.
@@ -91,7 +100,16 @@ fn store(call: &ServiceCall<'_, MetricServices>) -> Result<Option<RejectedPoints
             .run_for(call, |query| query.engine.instant(text, at_ms, query.limits, query.deadline))
     };
     let processes = RequestProcesses::new(&writes.unnamed_processes, &origin.scope, &query);
+
+    // The request that gets a job split is from the newcomer, and the shared series go on until their writer is back.
+    let is_newcomer = Cell::new(false);
+    let find_split = |job: &str| {
+        let split_ms = queries.mixed_series.periods().split_ms(&origin.scope, job)?;
+        let until_ms = if is_newcomer.get() { i64::MIN } else { split_ms + EXPORT_INTERVAL_MS_MAX };
+        Some(JobSplit { ends_shared_until_ms: until_ms })
+    };
     let policy = OtlpPolicy {
+        find_split: &find_split,
         promoted: promoted_attributes,
         translation: &translation,
         find_collision: &|process| processes.find_collision(process),
@@ -107,19 +125,80 @@ fn store(call: &ServiceCall<'_, MetricServices>) -> Result<Option<RejectedPoints
     })?;
 
     // A request that is too large to expand at once is checked first, so that a malformed one stores nothing.
-    let is_whole = whole.is_some();
+    let mut is_whole = whole.is_some();
     let checked = whole.unwrap_or_else(|| request.check(policy));
     let mut decoded = checked.map_err(|why| failure_of(&why))?;
-    let collided = &writes.point_claims.find_collided(&decoded.claims, &writes.owners);
-    if !decoded.starts.is_empty() {
-        let mixed = writes.point_claims.find_mixed(&decoded.starts, &writes.owners, &origin.scope);
-        queries.mixed_series.record_ongoing(mixed);
+    let change = split_mixed_jobs(call.services, &decoded, &origin)
+        .map_err(|why| WriteOutcome::failed(why).response())?;
+    if change != SplitChange::None {
+        is_newcomer.set(change == SplitChange::Caused);
+        drop(decoded);
+        decoded = request.check(policy).map_err(|why| failure_of(&why))?;
+        is_whole = false;
     }
     queries.mixed_series.record_ended(processes.handovers.take());
+    store_checked(&request, policy, CheckedRequest { decoded, is_whole }, writes, &origin)
+}
 
+/// Whether a job of a request has been split since the request was decoded.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum SplitChange {
+    None,
+    /// Another broker has just done it.
+    Learned,
+    /// The request's start times have shown a second process.
+    Caused,
+}
+
+fn split_mixed_jobs(
+    services: &MetricServices,
+    decoded: &OtlpMetrics,
+    origin: &WriteOrigin,
+) -> Result<SplitChange, WriteError> {
+    let MetricServices { writes, queries, .. } = services;
+    if decoded.starts.is_empty() {
+        return Ok(SplitChange::None);
+    }
+    let has_older_peers = writes.intake.store.has_older_peers();
+    let is_unknown = has_older_peers || writes.owners.are_unknown();
+    if writes.point_claims.is_worth_retrying(CheckObstacle::UnknownCluster, is_unknown) {
+        return Err(WriteError::ClusterUnknown);
+    }
+    let StartFindings { mut mixed, awaited_broker } =
+        writes.point_claims.find_mixed(&decoded.starts, &writes.owners, &origin.scope);
+
+    // Brokers that know of a split report no more start times, so the check cannot show it to the others.
+    if writes.owners.shared_map().is_some() {
+        queries.mixed_series.catch_up();
+    }
+    let periods = queries.mixed_series.periods();
+    let is_split = |job: &str| periods.split_ms(&origin.scope, job).is_some();
+    mixed.retain(|period| !is_split(&period.job));
+
+    // A broker of 0.1.3 would go on writing to the shared series.
+    let change = if mixed.is_empty() || has_older_peers {
+        queries.mixed_series.record_ongoing(mixed);
+        let has_learned = decoded.starts.keys().any(|[job, _]| is_split(job));
+        if has_learned { SplitChange::Learned } else { SplitChange::None }
+    } else {
+        queries.mixed_series.split(mixed);
+        queries.mixed_series.catch_up();
+        SplitChange::Caused
+    };
+    awaited_broker.map_or(Ok(change), |broker| Err(WriteError::OwnerSilent(broker)))
+}
+
+fn store_checked(
+    request: &OtlpRequest<'_>,
+    policy: OtlpPolicy<'_>,
+    CheckedRequest { mut decoded, is_whole }: CheckedRequest,
+    writes: &WriteService,
+    origin: &WriteOrigin,
+) -> Result<Option<RejectedPoints>, ApiResponse> {
+    let collided = &writes.point_claims.find_collided(&decoded.claims, &writes.owners);
     let outcomes = RefCell::new(Vec::new());
     let store_piece = |decoded: &mut OtlpMetrics| {
-        let outcome = store_messages(take_messages(decoded), writes, &origin);
+        let outcome = store_messages(take_messages(decoded), writes, origin);
         let is_stored = !matches!(outcome, WriteOutcome::Failed(_));
         outcomes.borrow_mut().push(outcome);
         if is_stored { Ok(()) } else { Err(PushError::TooLarge) }
@@ -136,7 +215,6 @@ fn store(call: &ServiceCall<'_, MetricServices>) -> Result<Option<RejectedPoints
             outcomes.take().pop().map_or_else(|| failure_of(&why), |failed| failed.response())
         })?;
     }
-    drop(body);
     drop(store_piece(&mut decoded));
 
     let refusal = match WriteOutcome::join(outcomes.take()) {

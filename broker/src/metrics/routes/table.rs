@@ -88,18 +88,6 @@ pub(crate) fn routes() -> Vec<RouteEntry<ServiceHandler<MetricServices>>> {
         route(Get, "/api/strobe/v1/http2-attempt", Anybody, Unaffected, otlp::refuse_http2)
             .summary("Notes that a client has tried HTTP/2, and answers 505. Only viz itself sends this.")
             .returns("text/plain"),
-        route(Post, "/write", Ingest, Filtered, influx::write)
-            .summary("Stores Influx line protocol.")
-            .query_string(influx::WRITE_PARAMS)
-            .body("text/plain"),
-        route(Post, "/api/v2/write", Ingest, Filtered, influx::write)
-            .summary("The same, at the path of InfluxDB 2.")
-            .query_string(influx::WRITE_PARAMS)
-            .body("text/plain"),
-        route(Post, influx::THIRD_VERSION_PATH, Ingest, Filtered, influx::write)
-            .summary("The same, at the path of InfluxDB 3.")
-            .query_string(influx::WRITE_PARAMS)
-            .body("text/plain"),
         route(GetOrPost, "/query", Ingest, Unaffected, influx::query)
             .summary("Accepts the `CREATE DATABASE` with which Influx clients begin.")
             .form(influx::QUERY_PARAMS),
@@ -112,6 +100,9 @@ pub(crate) fn routes() -> Vec<RouteEntry<ServiceHandler<MetricServices>>> {
             .returns_json::<conflicts::WriteConflicts>(),
         route(LaxPost, series_owners::PEER_DELTAS_PATH, Peer, Refused, write::of_peer)
             .summary("Adds OpenTelemetry's deltas to the totals that this broker owns.")
+            .body("application/octet-stream"),
+        route(LaxPost, series_owners::PEER_EVENTS_PATH, Peer, Refused, influx::of_peer)
+            .summary("Reads Influx points that may share a millisecond, and has them stored.")
             .body("application/octet-stream"),
         route(LaxPost, PEER_POINTS_PATH, Peer, Refused, otlp::check_points)
             .summary("Returns which of OpenTelemetry's points collide with earlier ones.")

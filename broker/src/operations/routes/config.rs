@@ -125,7 +125,7 @@ pub(crate) fn apply(
     // The same text again is the way to end the waits that earlier versions have begun, on all brokers.
     let in_force = &draft.versions.in_force;
     let ends_wait = options.now
-        && draft.text == in_force.text
+        && draft.is_unchanged()
         && options.base.is_none_or(|base| base == in_force.number)
         && call.services.health.expiry.wait_until_ms().is_some();
     if !ends_wait {

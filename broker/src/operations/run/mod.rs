@@ -12,6 +12,7 @@ use super::OperationServices;
 use crate::parts::BrokerParts;
 use crate::system::error::BrokerError;
 use std::time::Duration;
+use strobe_cluster::kinds::SINCE_0_1_3;
 
 /// Starts this feature's background threads.
 pub(crate) fn start(parts: &BrokerParts, services: &OperationServices) -> Result<(), BrokerError> {
@@ -22,6 +23,13 @@ pub(crate) fn start(parts: &BrokerParts, services: &OperationServices) -> Result
         drop(deletions.follow());
         DELETIONS_EVERY
     })?;
+    let deletions = services.deletions.clone();
+    parts.threads.repeat("strobe-purge", move || {
+        // The write that has asked for the end tells its sender if that has not come.
+        drop(deletions.end_awaited());
+        ENDS_EVERY
+    })?;
+    watch_versions(parts)?;
     idle_rules::start(parts, services.health.clone())?;
     archive::start(parts, services)?;
     findings::start(parts, services)?;
@@ -30,4 +38,17 @@ pub(crate) fn start(parts: &BrokerParts, services: &OperationServices) -> Result
     scaling::start(parts, services)
 }
 
+/// Tells the store whether a member may be of version 0.1.3. One that has not answered yet may.
+fn watch_versions(parts: &BrokerParts) -> Result<(), BrokerError> {
+    parts.store.set_older_peers(parts.plane.is_clustered());
+    let BrokerParts { store, gate, .. } = parts.clone();
+    parts.threads.repeat("strobe-versions", move || {
+        let has_older_peers = gate.check(SINCE_0_1_3).is_err();
+        store.set_older_peers(has_older_peers);
+        if has_older_peers { VERSIONS_EVERY / 5 } else { VERSIONS_EVERY }
+    })
+}
+
+const ENDS_EVERY: Duration = Duration::from_millis(500);
+const VERSIONS_EVERY: Duration = Duration::from_secs(10);
 const DELETIONS_EVERY: Duration = Duration::from_millis(500);

@@ -18,7 +18,7 @@ use crate::http::response;
 use crate::logs::stream_owners::{PEER_PUSH_KEYS_PATH, PEER_PUSH_PATH};
 use crate::metrics::point_claims::{PEER_POINTS_PATH, PEER_STARTS_PATH};
 use crate::metrics::routes::write::is_sample_push;
-use crate::metrics::series_owners::{PEER_DELTAS_PATH, PEER_WRITE_PATH};
+use crate::metrics::series_owners::{PEER_DELTAS_PATH, PEER_EVENTS_PATH, PEER_WRITE_PATH};
 use crate::parts::BrokerParts;
 use crate::peers::{COPY_LOG_QUERY_PATH, FORWARD_PATH, LOG_QUERY_PATH, LOG_TAIL_PATH, PING_PATH};
 use crate::scraping::TARGET_IDS_PATH;
@@ -159,9 +159,8 @@ impl RequestPools {
                 // Behind slow queries, this broker would lose its scrape targets.
                 TARGET_IDS_PATH | WINDOW_PATH | COPY_PATH | ROOM_PATH | SHORTFALL_PATH
                 | MARKS_PATH => (&self.copies, *stream),
-                PEER_WRITE_PATH | PEER_DELTAS_PATH | PEER_POINTS_PATH | PEER_STARTS_PATH => {
-                    (&self.writes_of_brokers, *stream)
-                }
+                PEER_WRITE_PATH | PEER_DELTAS_PATH | PEER_EVENTS_PATH | PEER_POINTS_PATH
+                | PEER_STARTS_PATH => (&self.writes_of_brokers, *stream),
                 PEER_PUSH_PATH | PEER_PUSH_KEYS_PATH => (&self.logs.pushes_of_brokers, *stream),
                 FORWARD_PATH => (&self.forwarded, *stream),
                 LOG_QUERY_PATH | COPY_LOG_QUERY_PATH => (&self.logs.queries_of_brokers, *stream),

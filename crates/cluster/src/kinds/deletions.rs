@@ -25,6 +25,9 @@ pub struct DeletionRecord {
     /// Inclusive.
     #[prost(int64, tag = "4")]
     pub end_ms: i64,
+    /// Whether a write into its range ends it. Set it only if [`super::SINCE_0_1_3`] may be used.
+    #[prost(bool, tag = "5")]
+    pub yields_to_writes: bool,
 }
 
 impl DeletionRecord {

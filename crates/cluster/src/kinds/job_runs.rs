@@ -38,6 +38,12 @@ pub struct JobRecord {
     /// The broker that took its last report.
     #[prost(uint64, optional, tag = "10")]
     pub broker: Option<u64>,
+    /// When its last failed run ended, which a later success does not erase.
+    #[prost(int64, tag = "11")]
+    pub failed_ms: i64,
+    /// The exit code of that run.
+    #[prost(uint32, tag = "12")]
+    pub failed_code: u32,
 }
 
 /// When reports could be received.
@@ -87,6 +93,9 @@ pub struct JobReport {
     pub exit_code: Option<u32>,
     #[prost(uint64, tag = "3")]
     pub broker: u64,
+    /// Whether a failure is remembered after a success. Brokers of 0.1.3 would store another record then.
+    #[prost(bool, tag = "4")]
+    pub keeps_failure: bool,
 }
 
 /// Of a record in a change, only the names and the hash are read.
@@ -144,6 +153,10 @@ impl JobRecord {
             (self.started_ms != 0).then(|| now_ms.saturating_sub(self.started_ms).max(0));
         (self.unfinished_ms, self.started_ms) = (0, 0);
         (self.ended_ms, self.exit_code) = (now_ms, exit_code);
+        if exit_code != 0 && report.keeps_failure {
+            self.failed_ms = now_ms;
+            self.failed_code = exit_code;
+        }
     }
 }
 
@@ -303,7 +316,12 @@ mod tests {
         let mut state = AgreedState::default();
         let job = |hash| JobRecord { hash: vec![hash], ..JobRecord::named("db", "job:backup") };
         let report = |hash, exit_code| {
-            JobChange::Report(JobReport { hash: vec![hash], exit_code, broker: 1 })
+            JobChange::Report(JobReport {
+                hash: vec![hash],
+                exit_code,
+                broker: 1,
+                keeps_failure: false,
+            })
         };
         let changes = [
             JobChange::Add(job(1)),

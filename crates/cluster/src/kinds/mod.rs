@@ -143,8 +143,13 @@ pub fn features() -> impl Iterator<Item = ClusterFeature> {
 /// Returns the names of the features that this version supports.
 #[must_use]
 pub fn feature_names() -> BTreeSet<String> {
-    features().map(|feature| feature.name()).chain(RELEASED_FEATURES).map(str::to_owned).collect()
+    let names = features().chain([SINCE_0_1_3]).map(|feature| feature.name());
+    names.chain(RELEASED_FEATURES).map(str::to_owned).collect()
 }
+
+/// What version 0.1.3 would misread although no kind is new: the resets in rollups, and deletions that writes end.
+pub const SINCE_0_1_3: ClusterFeature =
+    ClusterFeature { name: "formats of 0.2", is_in_use: |_| false };
 
 /// Returns whether a broker with these features is older than the last release.
 #[must_use]

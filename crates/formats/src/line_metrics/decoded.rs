@@ -1,5 +1,6 @@
 //! What both line protocols produce.
 
+use super::influx::TextPoint;
 use crate::remote_write::builder::MessageBuilder;
 
 /// The samples of some lines, and what was left out.
@@ -9,8 +10,10 @@ pub struct DecodedLines {
     pub malformed_lines: u64,
     /// Each names one of the first malformed lines.
     pub mistakes: Vec<String>,
-    /// Influx fields that are strings, for which a series has no place.
-    pub string_fields: u64,
+    /// Those of the samples whose times may have other values already.
+    pub doubtful: MessageBuilder,
+    /// The Influx points that have a string, for which a series has no place.
+    pub texts: Vec<TextPoint>,
 }
 
 impl DecodedLines {
@@ -19,7 +22,8 @@ impl DecodedLines {
             messages: MessageBuilder::new(bytes_max),
             malformed_lines: 0,
             mistakes: Vec::new(),
-            string_fields: 0,
+            doubtful: MessageBuilder::new(bytes_max),
+            texts: Vec::new(),
         }
     }
 

@@ -1,20 +1,25 @@
 //! Reads Influx line protocol: `measurement[,tag=value…] field=value[,…] [time]`.
 //!
 //! Each field becomes a sample of the series `measurement_field`. As in version 1 of the database, a backslash in a
-//! name escapes only a delimiter, and a string may span lines.
+//! name escapes only a delimiter, and a string may span lines. Of two values for one field and time, the later counts.
 
 #![deny(clippy::indexing_slicing)]
 
 use super::decoded::{DecodedLines, without_byte_order_mark};
+use super::recent_points::RecentPoints;
 use crate::remote_write::builder::ExpansionError;
 use crate::remote_write::{METRIC_NAME, WrittenLabel, WrittenSample, put_labels};
+use foldhash::HashMap;
 use std::borrow::Cow;
+use std::ops::BitOr;
+use strobe_wire::logs::LogLabel;
+use xxhash_rust::xxh3::xxh3_64_with_seed as hash;
 
 /// How lines are read.
 #[derive(Clone, Copy, Debug)]
 pub struct InfluxPolicy<'p> {
     /// The time of a line that has none.
-    pub now_ms: i64,
+    pub now_ns: i64,
     /// The unit of timestamps, or 0 to tell it by the size of each.
     pub unit_ns: i64,
     /// Added to each line. A tag of the same name but another value is renamed to `exported_…`.
@@ -22,6 +27,53 @@ pub struct InfluxPolicy<'p> {
     /// The field whose series is named after the measurement alone.
     pub plain_field: Option<&'p str>,
     pub expanded_bytes_max: usize,
+    /// Without it, all points of a series and millisecond become samples of the same time.
+    pub memory: Option<PointMemory<'p>>,
+}
+
+/// The points that have come before.
+#[derive(Clone, Copy, Debug)]
+pub struct PointMemory<'p> {
+    pub points: &'p RecentPoints,
+    /// It differs between senders whose series are apart whatever their tags.
+    pub seed: u64,
+    /// Whether other brokers receive points too, which it then lacks.
+    pub is_partial: bool,
+}
+
+/// What may be stored already at a point's time.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum PointDoubt {
+    Nothing,
+    /// The same point, perhaps with other values.
+    Values,
+    /// Another point that was given the same slot, even if its values are equal.
+    Slot,
+}
+
+/// A point that has a string.
+#[derive(Debug)]
+pub struct TextPoint {
+    pub measurement: String,
+    pub tags: Vec<LogLabel>,
+    pub time_ns: i64,
+    /// All its fields, as logfmt.
+    pub fields: String,
+}
+
+/// The last values of the fields that a request may have more than once, by a hash of series, time and name.
+#[derive(Default)]
+struct Corrections {
+    values: HashMap<u64, f64>,
+    is_complete: bool,
+}
+
+struct InfluxField<'t> {
+    name: Cow<'t, str>,
+    /// Its value as it is written, without quotes.
+    text: &'t str,
+    /// A string has none.
+    number: Option<f64>,
 }
 
 /// One line. Its buffers serve the next.
@@ -29,9 +81,8 @@ pub struct InfluxPolicy<'p> {
 struct InfluxPoint<'t> {
     measurement: Cow<'t, str>,
     tags: Vec<[Cow<'t, str>; 2]>,
-    /// A string has no number.
-    fields: Vec<(Cow<'t, str>, Option<f64>)>,
-    at_ms: i64,
+    fields: Vec<InfluxField<'t>>,
+    at_ns: i64,
     metric: String,
     encoded_metric: Vec<u8>,
     encoded_tags: Vec<u8>,
@@ -62,9 +113,26 @@ pub fn unit_ns(precision: &str) -> Option<i64> {
 pub fn decode(body: &[u8], policy: InfluxPolicy<'_>) -> Result<DecodedLines, ExpansionError> {
     let body = without_byte_order_mark(body);
     let text = str::from_utf8(body).map_or_else(|_| Cow::Owned(mark_invalid(body)), Cow::Borrowed);
+    let mut corrections = Corrections::default();
+    let decoded = decode_text(&text, policy, &mut corrections)?;
+    if corrections.values.is_empty() {
+        return Ok(decoded);
+    }
+
+    // The store keeps the first of two values, so all have to be the last one.
+    drop(decoded);
+    corrections.is_complete = true;
+    decode_text(&text, policy, &mut corrections)
+}
+
+fn decode_text(
+    text: &str,
+    policy: InfluxPolicy<'_>,
+    corrections: &mut Corrections,
+) -> Result<DecodedLines, ExpansionError> {
     let mut out = DecodedLines::new(policy.expanded_bytes_max);
     let mut point = InfluxPoint::default();
-    let mut rest = &*text;
+    let mut rest = text;
 
     // After a stray quote, the following lines are read twice. That must not happen to each of them in turn.
     let mut spare_bytes = 4 * text.len();
@@ -82,17 +150,21 @@ pub fn decode(body: &[u8], policy: InfluxPolicy<'_>) -> Result<DecodedLines, Exp
 
         let reach = if spare_bytes > 0 { start } else { line };
         let mut cursor = LineCursor(reach);
-        let outcome = point.read(&mut cursor, policy);
+        let outcome =
+            point.read(&mut cursor, policy).and_then(|()| point.place(policy, corrections));
         let read_bytes = reach.len() - cursor.0.len();
-        if let Err(why) = outcome {
-            spare_bytes = spare_bytes.saturating_sub(read_bytes);
-            let offset = text.len() - start.len();
-            number += text.get(counted_bytes..offset).map_or(0, |it| it.matches('\n').count());
-            counted_bytes = offset;
-            out.refuse(line.as_bytes(), format_args!("{why} in line {number}"));
-        } else {
-            rest = start.split_at(read_bytes).1;
-            point.write(&mut out, policy)?;
+        match outcome {
+            Err(why) => {
+                spare_bytes = spare_bytes.saturating_sub(read_bytes);
+                let offset = text.len() - start.len();
+                number += text.get(counted_bytes..offset).map_or(0, |it| it.matches('\n').count());
+                counted_bytes = offset;
+                out.refuse(line.as_bytes(), format_args!("{why} in line {number}"));
+            }
+            Ok(doubt) => {
+                rest = start.split_at(read_bytes).1;
+                point.write(&mut out, policy, doubt)?;
+            }
         }
     }
     Ok(out)
@@ -155,15 +227,15 @@ impl<'t> InfluxPoint<'t> {
             if !cursor.skip('=') {
                 return Err("invalid field format");
             }
-            self.fields.push((key, cursor.value()?));
+            self.fields.push(cursor.field(key)?);
             if self.fields.len() > FIELDS_MAX {
                 return Err("too many fields");
             }
         }
 
         cursor.skip_blanks();
-        self.at_ms = match cursor.word() {
-            "" => policy.now_ms,
+        self.at_ns = match cursor.word() {
+            "" => policy.now_ns,
             time => {
                 let time = time.parse::<i64>().map_err(|_| "bad timestamp")?;
                 let at_ns = time.checked_mul(if policy.unit_ns == 0 {
@@ -171,7 +243,7 @@ impl<'t> InfluxPoint<'t> {
                 } else {
                     policy.unit_ns
                 });
-                at_ns.ok_or("the timestamp is too large for its precision")?.div_euclid(1_000_000)
+                at_ns.ok_or("the timestamp is too large for its precision")?
             }
         };
         cursor.skip_blanks();
@@ -182,33 +254,117 @@ impl<'t> InfluxPoint<'t> {
         }
     }
 
+    /// Encodes its tags, and returns a hash of them and its measurement.
+    fn encode_series(&mut self, seed: u64) -> u64 {
+        self.encoded_tags.clear();
+        put_labels(&mut self.encoded_tags, self.tags.iter().map(|[key, value]| (&**key, &**value)));
+        hash(&self.encoded_tags, hash(self.measurement.as_bytes(), seed))
+    }
+
+    /// Finds its slot, and gives its fields their last values.
+    fn place(
+        &mut self,
+        policy: InfluxPolicy<'_>,
+        corrections: &mut Corrections,
+    ) -> Result<PointDoubt, &'static str> {
+        let series = self.encode_series(policy.memory.map_or(0, |memory| memory.seed));
+        let Some(memory) = policy.memory else { return Ok(PointDoubt::Nothing) };
+
+        let now_ms = policy.now_ns / 1_000_000;
+        let names = self.fields.iter().map(|field| 1 << (hash(field.name.as_bytes(), 0) % 64));
+        let place = memory.points.place(series, self.at_ns, names.fold(0, BitOr::bitor), now_ms);
+        let place = place.ok_or("over 1000 points of one series in a millisecond")?;
+        if place.slot > 0 {
+            let slot = place.slot.to_string();
+            put_labels(&mut self.encoded_tags, [(SLOT_LABEL, &*slot)].into_iter());
+        }
+
+        if place.is_repeated {
+            let point = hash(&self.at_ns.to_le_bytes(), series);
+            for field in &mut self.fields {
+                corrections.apply(hash(field.name.as_bytes(), point), &mut field.number);
+            }
+        }
+
+        // Other brokers may have received an older point.
+        let is_old = self.at_ns < policy.now_ns.saturating_sub(FRESH_NS_MAX);
+        Ok(if !place.is_repeated && place.slot > 0 && (place.is_unknown || memory.is_partial) {
+            PointDoubt::Slot
+        } else if place.is_repeated || place.is_unknown || is_old {
+            PointDoubt::Values
+        } else {
+            PointDoubt::Nothing
+        })
+    }
+
     fn write(
         &mut self,
         out: &mut DecodedLines,
         policy: InfluxPolicy<'_>,
+        doubt: PointDoubt,
     ) -> Result<(), ExpansionError> {
-        self.encoded_tags.clear();
-        put_labels(&mut self.encoded_tags, self.tags.iter().map(|[key, value]| (&**key, &**value)));
-        for (field, value) in &self.fields {
-            let Some(value) = *value else {
-                out.string_fields += 1;
-                continue;
-            };
+        if self.fields.iter().any(|field| field.number.is_none()) {
+            // Its tags are copied, as they are for a sample.
+            out.messages
+                .spend(TEXT_EXPANSION * self.encoded_tags.len() + size_of::<TextPoint>())?;
+            out.texts.push(self.to_text());
+        }
+
+        for field in &self.fields {
+            let Some(value) = field.number else { continue };
             self.metric.clear();
             self.metric.push_str(&self.measurement);
-            if policy.plain_field != Some(field) {
+            if policy.plain_field != Some(&field.name) {
                 self.metric.push('_');
-                self.metric.push_str(field);
+                self.metric.push_str(&field.name);
             }
             self.encoded_metric.clear();
             put_labels(&mut self.encoded_metric, [(METRIC_NAME, &*self.metric)].into_iter());
-            out.messages.add_sample(
-                &[&self.encoded_metric, &self.encoded_tags],
-                WrittenSample { at_ms: self.at_ms, value },
-            )?;
+
+            let labels: [&[u8]; 2] = [&self.encoded_metric, &self.encoded_tags];
+            let sample = WrittenSample { at_ms: self.at_ns.div_euclid(1_000_000), value };
+            out.messages.add_sample(&labels, sample)?;
+            if doubt != PointDoubt::Nothing {
+                // The protocol has no NaN, so that differs from whatever is stored.
+                let value = if doubt == PointDoubt::Slot { f64::NAN } else { value };
+                out.doubtful.add_sample(&labels, WrittenSample { value, ..sample })?;
+            }
         }
         Ok(())
     }
+
+    fn to_text(&self) -> TextPoint {
+        let pairs = self.fields.iter().map(|InfluxField { name, text, number }| {
+            let name = name.replace([' ', '=', '"'], "_");
+            match number {
+                Some(_) => format!("{name}={}", text.strip_suffix(['i', 'u']).unwrap_or(text)),
+                None => format!("{name}={}", serde_json::Value::from(unescape(text))),
+            }
+        });
+        TextPoint {
+            measurement: self.measurement.to_string(),
+            tags: self.tags.iter().map(|[key, value]| LogLabel::new(&**key, &**value)).collect(),
+            time_ns: self.at_ns,
+            fields: pairs.collect::<Vec<_>>().join(" "),
+        }
+    }
+}
+
+impl Corrections {
+    /// Notes the value of a field that has come again or, once all lines have been read, replaces it by the last one.
+    fn apply(&mut self, field: u64, number: &mut Option<f64>) {
+        if self.is_complete {
+            *number = number.and(self.values.get(&field).copied().or(*number));
+        } else {
+            self.values.extend(number.map(|number| (field, number)));
+        }
+    }
+}
+
+/// In a string, a backslash escapes only a quote and itself.
+fn unescape(text: &str) -> String {
+    let parts = text.split(r"\\").map(|part| part.replace("\\\"", "\""));
+    parts.collect::<Vec<_>>().join(r"\")
 }
 
 impl<'t> LineCursor<'t> {
@@ -237,16 +393,20 @@ impl<'t> LineCursor<'t> {
     }
 
     #[expect(clippy::cast_precision_loss, reason = "samples are floats")]
-    fn value(&mut self) -> Result<Option<f64>, &'static str> {
+    fn field(&mut self, name: Cow<'t, str>) -> Result<InfluxField<'t>, &'static str> {
         if self.skip('"') {
             let mut is_escaped = false;
-            self.take_until(|byte| {
+            let text = self.take_until(|byte| {
                 let is_end = byte == b'"' && !is_escaped;
                 is_escaped = byte == b'\\' && !is_escaped;
                 is_end
             });
             let is_closed = self.skip('"') && self.word().is_empty();
-            return if is_closed { Ok(None) } else { Err("unbalanced quotes") };
+            return if is_closed {
+                Ok(InfluxField { name, text, number: None })
+            } else {
+                Err("unbalanced quotes")
+            };
         }
 
         let word = self.word();
@@ -257,7 +417,7 @@ impl<'t> LineCursor<'t> {
             _ if matches!(word, "f" | "F" | "false" | "False" | "FALSE") => Some(0.0),
             _ => word.parse::<f64>().ok().filter(|it| it.is_finite()),
         };
-        number.map(Some).ok_or("invalid number")
+        Ok(InfluxField { name, text: word, number: Some(number.ok_or("invalid number")?) })
     }
 
     fn word(&mut self) -> &'t str {
@@ -281,6 +441,11 @@ impl<'t> LineCursor<'t> {
     }
 }
 
+/// Tells apart the points of one series and millisecond.
+const SLOT_LABEL: &str = "strobe_slot";
+const FRESH_NS_MAX: i64 = 60_000_000_000;
+/// A label in memory takes about so many times its encoding.
+const TEXT_EXPANSION: usize = 4;
 /// Far more than a series can have, so that the store gives its own reason for any that people really send.
 const TAGS_MAX: usize = 1024;
 /// A field takes ten times its text while its line is read.

@@ -4,8 +4,10 @@ mod decoded;
 pub mod graphite;
 pub mod influx;
 pub mod influx_writer;
+mod recent_points;
 
 pub use decoded::DecodedLines;
+pub use recent_points::RecentPoints;
 
 #[cfg(test)]
 mod tests;

@@ -1,14 +1,15 @@
 //! Both line protocols, read back from the messages that they become.
 
-use super::influx::{self, InfluxPolicy};
-use super::{DecodedLines, graphite, influx_writer};
+use super::influx::{self, InfluxPolicy, PointMemory};
+use super::{DecodedLines, RecentPoints, graphite, influx_writer};
 use crate::remote_write::{TimeBounds, WriteTally, WrittenLabel, WrittenSample, read_series};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use std::collections::BTreeMap;
 
 const POLICY: InfluxPolicy<'_> = InfluxPolicy {
-    now_ms: 7,
+    now_ns: 7_000_000,
+    memory: None,
     unit_ns: 1,
     label: None,
     plain_field: None,
@@ -58,6 +59,29 @@ fn a_bad_influx_line_costs_only_itself_and_is_named() {
         assert!(shown.starts_with("a_v 1 7; b_v 2 7; unable to parse 'm"), "{shown}");
         assert!(shown.ends_with(" in line 3"), "{shown}");
     }
+}
+
+#[test]
+fn points_of_one_millisecond_keep_their_slots_and_the_last_value_counts() {
+    let points = RecentPoints::new(0);
+    let policy = InfluxPolicy {
+        memory: Some(PointMemory { points: &points, seed: 0, is_partial: false }),
+        ..POLICY
+    };
+    for [text, expected] in [
+        ["m v=1 3000000\nm v=1 3000100", "m_v 1 3; m_v|strobe_slot=1 1 3"],
+        ["m v=1 3000200\nm v=1 3000100", "m_v|strobe_slot=2 1 3; m_v|strobe_slot=1 1 3"],
+        ["m v=3,w=4 5000000\nm v=17 5000000", "m_v 17 5; m_w 4 5; m_v 17 5"],
+    ] {
+        assert_eq!(show(influx::decode(text.as_bytes(), policy).unwrap()), expected);
+    }
+}
+
+#[test]
+fn a_point_with_a_string_becomes_logfmt() {
+    let decoded =
+        influx::decode(br#"door,room=hall state="a \"b\" C:\d\\",n=2i 5"#, POLICY).unwrap();
+    assert_eq!(decoded.texts[0].fields, r#"state="a \"b\" C:\\d\\" n=2"#);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use super::PUSH_BYTES_MAX;
 use super::attributes::{with_distinct_names, with_shorter_values};
 use super::keys::{EntryIdentity, RequestKeys, stream_key};
 use crate::protobuf::MalformedProtobuf;
-use foldhash::HashMap;
+use foldhash::{HashMap, HashSet};
 use std::ops::RangeInclusive;
 use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, LABELS_MAX};
 use strobe_wire::logs::{
@@ -47,6 +47,8 @@ pub struct PushedLogs {
     pub rejected: u64,
     /// Why the first of them was rejected.
     pub first_rejection: Option<String>,
+    /// The keys that only name documents without an `_id`. They must be replaced by 0 before the entries are stored.
+    pub temporary_keys: HashSet<u64>,
 }
 
 /// The entries of one stream, in the order in which they were sent.
@@ -129,6 +131,11 @@ impl<'a> PushCollector<'a> {
         self.logs
     }
 
+    /// Returns a key that no other entry of the request has, but by a hash's chance.
+    pub(super) fn temporary_key(&self) -> u64 {
+        self.logs.temporary_keys.len() as u64 + 1
+    }
+
     pub(super) fn now_ns(&self) -> i64 {
         self.policy.now_ns
     }
@@ -204,6 +211,9 @@ impl<'a> PushCollector<'a> {
                 {
                     stream.entries.push(&entry);
                     stream.keys.push(key);
+                    if matches!(identity, EntryIdentity::Temporary(_)) {
+                        self.logs.temporary_keys.insert(key);
+                    }
                 }
                 Ok(None)
             }

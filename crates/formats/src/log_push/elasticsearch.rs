@@ -40,6 +40,8 @@ pub struct BulkItem {
     pub id: Option<String>,
     /// Why it was rejected.
     pub rejection: Option<String>,
+    /// The key that its entry has in the request's streams, or 0 if it has none.
+    pub entry_key: u64,
 }
 
 impl BulkItem {
@@ -111,7 +113,13 @@ fn parse_action(line: &[u8], options: &BulkOptions) -> Option<BulkItem> {
     let id = details.get("_id").map(|id| as_text(id).into_owned()).filter(|id| !id.is_empty());
     let named = details.get("_index").and_then(Value::as_str);
     let index = named.or(options.index.as_deref()).unwrap_or_default();
-    Some(BulkItem { action, index: format!("{index:.INDEX_CHARS_MAX$}"), id, rejection: None })
+    Some(BulkItem {
+        action,
+        index: format!("{index:.INDEX_CHARS_MAX$}"),
+        id,
+        rejection: None,
+        entry_key: 0,
+    })
 }
 
 fn parse_document(item: &BulkItem, line: &[u8]) -> Result<Map<String, Value>, String> {
@@ -131,7 +139,7 @@ fn parse_object(line: &[u8]) -> Result<Map<String, Value>, String> {
 fn push_document(
     mut fields: Map<String, Value>,
     document: &[u8],
-    item: &BulkItem,
+    item: &mut BulkItem,
     options: &BulkOptions,
     collector: &mut PushCollector<'_>,
 ) -> Result<Option<String>, PushError> {
@@ -187,11 +195,10 @@ fn push_document(
     let entry =
         LogEntry { level, metadata: LogMetadata(&metadata), ..LogEntry::new(time_ns, text) };
     let stream = collector.stream(labels);
-    collector.push(
-        &stream,
-        entry,
-        item.key(&options.scope).map_or(EntryIdentity::Unknown, EntryIdentity::Document),
-    )
+    let key = item.key(&options.scope);
+    item.entry_key = key.unwrap_or_else(|| collector.temporary_key());
+    let identity = key.map_or(EntryIdentity::Temporary(item.entry_key), EntryIdentity::Document);
+    collector.push(&stream, entry, identity)
 }
 
 /// Finds the time of a document without `@timestamp`. These names also hold durations and times of day, so a value

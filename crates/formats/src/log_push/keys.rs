@@ -15,6 +15,8 @@ pub(super) enum EntryIdentity {
     Document(u64),
     /// Nothing: it is always stored.
     Unknown,
+    /// Likewise, but this number names it until then.
+    Temporary(u64),
 }
 
 /// Counts the equal entries of one request.
@@ -31,6 +33,7 @@ impl RequestKeys {
     ) -> Option<u64> {
         match identity {
             EntryIdentity::Unknown => Some(0),
+            EntryIdentity::Temporary(number) => Some(number),
             EntryIdentity::Document(key) => self.0.insert(key, 1).is_none().then_some(key),
             EntryIdentity::Content => {
                 let content = hash_all(

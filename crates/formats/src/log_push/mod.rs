@@ -8,6 +8,7 @@
 mod attributes;
 mod collector;
 pub mod elasticsearch;
+pub mod influx_texts;
 pub(crate) mod json_object;
 mod json_repair;
 mod keys;

@@ -331,6 +331,7 @@ proptest! {
 #[test]
 fn ids_are_separate_for_senders_with_other_rights() {
     let item = elasticsearch::BulkItem {
+        entry_key: 0,
         action: "index",
         index: "a".into(),
         id: Some("1".into()),

@@ -1,4 +1,6 @@
-//! From the numbered buckets that senders have to buckets with bounds, at most 8 for each power of two.
+//! From the numbered buckets that senders have to buckets with bounds, at most 256 for each power of two.
+//!
+//! That is the finest resolution of Prometheus. Bounds and widths are counted in those *steps*.
 
 use super::{BUCKETS_MAX, BucketScale, HistogramBucket, HistogramError, NativeHistogram};
 
@@ -46,7 +48,8 @@ impl BucketLayout {
                     return Err(HistogramError::Counts);
                 }
                 if count > 0.0 {
-                    let bucket = self.bucket(sign, index, count)?;
+                    let mut bucket = self.bucket(sign, index, count)?;
+                    bucket.widen(width_of(histogram).unwrap_or(1));
                     match histogram.buckets.last_mut() {
                         Some(last) if last.upper.to_bits() == bucket.upper.to_bits() => {
                             last.count += count;
@@ -54,8 +57,9 @@ impl BucketLayout {
                         _ => histogram.buckets.push(bucket),
                     }
                 }
-                if histogram.buckets.len() > BUCKETS_MAX {
-                    return Err(HistogramError::Large);
+                while histogram.buckets.len() > BUCKETS_MAX {
+                    let width = width_of(histogram).filter(|width| *width < FORCED_WIDTH_MAX);
+                    histogram.widen(2 * width.ok_or(HistogramError::Large)?);
                 }
                 index = index.saturating_add(1);
             }
@@ -98,18 +102,18 @@ impl BucketLayout {
         index: i64,
         count: f64,
     ) -> Result<HistogramBucket, HistogramError> {
-        let (end, eighths) = match self.schema {
+        let (end, width) = match self.schema {
             CUSTOM_SCHEMA => {
                 return self
                     .custom_bucket(index, count)
                     .filter(|_| sign == BucketSign::Positive)
                     .ok_or(HistogramError::Layout);
             }
-            -4..=3 => (index.saturating_mul(1 << (3 - self.schema)), 1 << (3 - self.schema)),
-            4..=52 => ((index.saturating_sub(1) >> (self.schema - 3)) + 1, 1),
+            -4..=8 => (index.saturating_mul(1 << (8 - self.schema)), 1 << (8 - self.schema)),
+            9..=52 => ((index.saturating_sub(1) >> (self.schema - 8)) + 1, 1),
             _ => return Err(HistogramError::Schema),
         };
-        Ok(HistogramBucket::exponential(sign, end, eighths, count))
+        Ok(HistogramBucket::exponential(sign, end, width, count))
     }
 
     fn custom_bucket(&self, index: i64, count: f64) -> Option<HistogramBucket> {
@@ -126,43 +130,51 @@ impl BucketLayout {
 }
 
 impl HistogramBucket {
-    /// Returns the bucket whose outer bound is ±2^(`end` / 8).
-    fn exponential(sign: BucketSign, end: i64, eighths: u8, count: f64) -> Self {
+    /// Returns the bucket whose outer bound is ±2^(`end` / 256).
+    fn exponential(sign: BucketSign, end: i64, width: u16, count: f64) -> Self {
         let end = end.clamp(-END_MAX, END_MAX);
-        let [inner, outer] = [end - i64::from(eighths), end].map(power_of_two);
+        let [inner, outer] = [end - i64::from(width), end].map(power_of_two);
         let [lower, upper] =
             if sign == BucketSign::Positive { [inner, outer] } else { [-outer, -inner] };
-        Self { lower, upper, scale: BucketScale::Exponential { eighths }, count }
+        Self { lower, upper, scale: BucketScale::Exponential { width }, count }
     }
 
-    pub(super) fn eighths(&self) -> Option<u8> {
-        if let BucketScale::Exponential { eighths } = self.scale { Some(eighths) } else { None }
+    pub(super) fn width(&self) -> Option<u16> {
+        if let BucketScale::Exponential { width } = self.scale { Some(width) } else { None }
     }
 
     /// Makes an exponential bucket the wider one that contains it.
-    pub(super) fn widen(&mut self, eighths: u8) {
-        if self.eighths().is_some_and(|own| own < eighths) {
-            let end = eighths_of(self.upper.max(-self.lower));
+    pub(super) fn widen(&mut self, width: u16) {
+        if self.width().is_some_and(|own| own < width) {
+            let end = steps_of(self.upper.max(-self.lower));
             let sign = if self.lower < 0.0 { BucketSign::Negative } else { BucketSign::Positive };
-            *self = Self::exponential(
-                sign,
-                end + (-end).rem_euclid(eighths.into()),
-                eighths,
-                self.count,
-            );
+            *self =
+                Self::exponential(sign, end + (-end).rem_euclid(width.into()), width, self.count);
         }
     }
 }
 
 /// The inverse of [`power_of_two`].
 #[expect(clippy::cast_possible_truncation, reason = "it saturates")]
-pub(super) fn eighths_of(value: f64) -> i64 {
-    ((value.log2() * 8.0).round() as i32).into()
+pub(super) fn steps_of(value: f64) -> i64 {
+    ((value.log2() * 256.0).round() as i32).into()
 }
 
-/// Returns 2^(`eighths` / 8). Bounds are stored in labels, so they must not depend on the machine's `exp2`. They are
-/// Prometheus' to the last bit.
-fn power_of_two(eighths: i64) -> f64 {
+fn width_of(histogram: &NativeHistogram) -> Option<u16> {
+    histogram.buckets.first()?.width()
+}
+
+/// Returns 2^(`steps` / 256). Bounds are stored in labels, so they must not depend on the machine's `exp2`. Up to
+/// schema 3, they are Prometheus' to the last bit.
+fn power_of_two(steps: i64) -> f64 {
+    // These are for 1, 2, 4, 8 and 16 steps.
+    const ROOTS: [f64; 5] = [
+        1.002_711_275_050_202_5,
+        1.005_429_901_112_802_7,
+        1.010_889_286_051_700_5,
+        1.021_897_148_654_116_6,
+        1.044_273_782_427_413_8,
+    ];
     const HALVES: [f64; 8] = [
         0.5,
         0.545_253_866_332_628_8,
@@ -173,11 +185,15 @@ fn power_of_two(eighths: i64) -> f64 {
         0.840_896_415_253_714_4,
         0.917_004_043_204_671_1,
     ];
-    let [fraction, ..] = (eighths & 7).to_le_bytes();
-    HALVES[usize::from(fraction)] * f64::from_bits(((eighths >> 3) + 1024).cast_unsigned() << 52)
+    let [fraction, ..] = steps.to_le_bytes();
+    let roots = (0..).zip(ROOTS).filter(|(bit, _)| fraction >> bit & 1 == 1);
+    let half = roots.fold(HALVES[usize::from(fraction >> 5)], |half, (_, root)| half * root);
+    half * f64::from_bits(((steps >> 8) + 1024).cast_unsigned() << 52)
 }
 
 /// The schema of a histogram that lists its bounds.
 pub(crate) const CUSTOM_SCHEMA: i64 = -53;
 /// Keeps both bounds of the widest bucket normal numbers.
-const END_MAX: i64 = 976 * 8;
+const END_MAX: i64 = 976 * 256;
+/// A histogram with too many buckets gets wider ones, up to those of schema 3.
+const FORCED_WIDTH_MAX: u16 = 32;

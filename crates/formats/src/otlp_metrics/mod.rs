@@ -23,6 +23,7 @@ use collisions::{CollisionTable, PointTrace, SAME_TIME, hash_numbers, hash_texts
 use names::unit_name;
 use points::{KINDS, NO_RECORDED_VALUE, PointKind, PointValues};
 use series::{add_point, borrowed, trace_of};
+use start_times::{PROCESS_LABEL, earliest_start_ns};
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, SERIES_LABELS_MAX};
@@ -41,6 +42,8 @@ pub struct OtlpPolicy<'a> {
     pub translation: &'a OtlpTranslation,
     /// Whether a process shares its series with another that is running. It then gets its name as `instance`.
     pub find_collision: &'a dyn Fn(&UnnamedProcess<'_>) -> Option<ProcessCollision>,
+    /// Whether the processes of a job are told apart by their start times.
+    pub find_split: &'a dyn Fn(&str) -> Option<JobSplit>,
     pub expanded_bytes_max: usize,
     /// The entries of the claims that have failed, in ascending order. Their points are rejected.
     pub collided: &'a [u64],
@@ -73,6 +76,13 @@ pub struct ProcessCollision {
     pub unnamed_until_ms: Option<i64>,
 }
 
+/// The verdict that each process of a job needs series of its own.
+#[derive(Clone, Copy, Debug)]
+pub struct JobSplit {
+    /// The points before this time end the series that the processes have shared.
+    pub ends_shared_until_ms: i64,
+}
+
 /// What a sender says about a metric, in Prometheus' terms.
 #[derive(Clone, Copy, Debug)]
 pub struct MetricDescription<'a> {
@@ -92,6 +102,7 @@ impl OtlpPolicy<'_> {
             promoted: &[],
             translation: &translation::USUAL,
             find_collision: &|_| None,
+            find_split: &|_| None,
             expanded_bytes_max,
             collided: &[],
             may_write: &|_, _| true,
@@ -139,6 +150,11 @@ struct ResourceReader<'a> {
     own_instance: Option<String>,
     /// The time of the stale markers for its series without an `instance`, if it has only now got one.
     renamed_ms: Option<i64>,
+    /// Of the process' name, if it has no `service.instance.id`.
+    name_hash: Option<u64>,
+    split: Option<JobSplit>,
+    /// If its job is split, this stands in for the start times of its gauges.
+    earliest_start_ns: Option<u64>,
     point_times: BTreeSet<i64>,
     /// Of all its attributes.
     hash: u64,
@@ -204,7 +220,12 @@ fn decode(request: &OtlpMessage<'_>, policy: OtlpPolicy<'_>) -> Result<OtlpMetri
         }
         let is_unnamed = identity.contains_key("job") && !identity.contains_key("instance");
         let name = is_unnamed.then(|| process_name(|key| attributes.get(key).map_or("", |it| it)));
+        let split =
+            identity.get("job").filter(|_| is_unnamed).and_then(|job| (policy.find_split)(job));
         let mut reader = ResourceReader {
+            name_hash: name.as_ref().map(|name| hash_texts(0, [name])),
+            split,
+            earliest_start_ns: split.map(|_| earliest_start_ns(resource)).transpose()?.flatten(),
             policy,
             out: &mut out,
             identity,
@@ -381,6 +402,9 @@ impl ResourceReader<'_> {
             }
             values.mark_stale();
         }
+        if head.temporality == DELTA {
+            values.limit_delta_resolution();
+        }
 
         for (name, value) in &self.promoted {
             labels.entry(name.clone()).or_insert_with(|| value.clone());
@@ -392,12 +416,14 @@ impl ResourceReader<'_> {
             labels.extend(self.instance(start_ms, at_ms).map(|name| ("instance".to_owned(), name)));
         }
         labels.insert(METRIC_NAME.to_owned(), head.name.clone());
+        let is_delta = head.temporality == DELTA;
+        let process = self.process_start_ms(head, times_ns).filter(|_| !is_delta);
+        labels.extend(process.map(|ms| (PROCESS_LABEL.to_owned(), ms.to_string())));
         self.check_limits(&labels, &values)?;
 
-        let is_delta = head.temporality == DELTA;
         let trace = trace_of(&labels, &values, instrument, at_ms, is_delta);
         if !is_delta {
-            self.note_start(&labels, &values, trace.series, times_ns);
+            self.note_start(head, &labels, &values, trace.series, times_ns);
         }
         let claim_count = self.out.claims.len();
         self.check_collisions(&labels, &values, trace)
@@ -421,11 +447,10 @@ impl ResourceReader<'_> {
         *self.out.point_sizes.entry(sample_count as u64).or_default() += 1;
 
         if let Some(renamed_ms) = self.renamed_ms.filter(|_| may_be_renamed) {
-            let mut former_labels = labels.clone();
-            former_labels.remove("instance");
-            let mut markers = (head.kind.read)(point)?;
-            markers.mark_stale();
-            add_point(&mut self.out.cumulative, former_labels, markers, None, renamed_ms)?;
+            self.end_series_without("instance", &labels, (head.kind.read)(point)?, renamed_ms)?;
+        }
+        if process.is_some() && self.split.is_some_and(|split| at_ms < split.ends_shared_until_ms) {
+            self.end_series_without(PROCESS_LABEL, &labels, (head.kind.read)(point)?, at_ms)?;
         }
 
         let start = is_delta.then(|| WrittenSample {
@@ -437,6 +462,35 @@ impl ResourceReader<'_> {
         });
         let out = if is_delta { &mut self.out.deltas } else { &mut self.out.cumulative };
         Ok(add_point(out, labels, values, start, at_ms)?)
+    }
+
+    /// Ends the series that a point had before it got the label `added`.
+    fn end_series_without(
+        &mut self,
+        added: &str,
+        labels: &BTreeMap<String, String>,
+        mut values: PointValues,
+        at_ms: i64,
+    ) -> Result<(), ExpansionError> {
+        let mut former_labels = labels.clone();
+        former_labels.remove(added);
+        values.mark_stale();
+        add_point(&mut self.out.cumulative, former_labels, values, None, at_ms)
+    }
+
+    /// Returns what tells a point's process from the others, if its job is split.
+    fn process_start_ms(
+        &self,
+        head: &MetricHead<'_>,
+        [start_ns, time_ns]: [u64; 2],
+    ) -> Option<u64> {
+        self.split?;
+        let own_ns = Some(start_ns).filter(|ns| (1..time_ns).contains(ns));
+        let start_ns = match head.kind.name {
+            "gauge" => self.earliest_start_ns.or(own_ns),
+            _ => Some(start_ns).filter(|ns| *ns > 0).or(self.earliest_start_ns),
+        };
+        start_ns.map(|ns| ns / 1_000_000)
     }
 
     /// Rejects a point for its time, its metric or a reserved label.
@@ -505,14 +559,16 @@ impl ResourceReader<'_> {
     /// Lists a point by whose start time a second process of its series can be noticed.
     fn note_start(
         &mut self,
+        head: &MetricHead<'_>,
         labels: &BTreeMap<String, String>,
         values: &PointValues,
         series: u64,
         [start_ns, time_ns]: [u64; 2],
     ) {
-        let is_unnamed =
-            self.identity.contains_key("job") && !self.identity.contains_key("instance");
-        if is_unnamed && (1..=time_ns).contains(&start_ns) && self.may_write(labels, values) {
+        // Processes with different names are told apart by those.
+        let Some(name_hash) = self.name_hash.filter(|_| self.split.is_none()) else { return };
+        let series = hash_numbers(series, [name_hash]) & !1 | u64::from(head.kind.name == "gauge");
+        if (1..=time_ns).contains(&start_ns) && self.may_write(labels, values) {
             let source =
                 ["job", "instance"].map(|name| labels.get(name).cloned().unwrap_or_default());
             self.out.starts.entry(source).or_default().push(PointStart {

@@ -51,6 +51,14 @@ pub(super) const KINDS: [PointKind; 5] = [
 ];
 
 impl PointValues {
+    /// Each delta has the finest scale that its few values allow, and each bucket of each scale would stay a series.
+    pub(super) fn limit_delta_resolution(&mut self) {
+        const SCHEMA_3_WIDTH: u16 = 32;
+        if let Self::Histogram(histogram) = self {
+            histogram.widen(SCHEMA_3_WIDTH);
+        }
+    }
+
     pub(super) fn mark_stale(&mut self) {
         match self {
             Self::Floats(samples) => samples.iter_mut().for_each(|it| it.value = STALE),

@@ -1,15 +1,18 @@
 //! Notices that two processes write to one series, by the start times of their points.
 //!
-//! The start time of a series never goes back while one process after another writes it. So if a later point has the
-//! earlier start, an older process is still running beside a newer one.
+//! While one process after another writes a series, each starts after the last point of the one before. Processes that
+//! run together are then told apart by their start times, in [`PROCESS_LABEL`].
 
+use super::points::KINDS;
+use crate::log_push::PushError;
+use crate::log_push::otlp::message::OtlpMessage;
 use std::sync::Mutex;
 use strobe_wire::sync::lock;
 
 /// The times of one point of a sender without `service.instance.id`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct PointStart {
-    /// A hash of its labels.
+    /// A hash of its labels and its process' name. The lowest bit is set for a gauge.
     pub series: u64,
     pub start_ns: u64,
     pub time_ns: u64,
@@ -41,9 +44,41 @@ impl LastStarts {
 
         let (older, newer) =
             if last.start_ns < point.start_ns { (last, point) } else { (point, last) };
-        (older.time_ns >= newer.time_ns).then_some(newer.start_ns)
+
+        // A gauge may have a start that moves with its time, so only a start that goes back shows a second process.
+        let is_gauge = point.series & 1 == 1;
+        let overlaps =
+            older.time_ns >= newer.time_ns || !is_gauge && older.time_ns > newer.start_ns;
+        overlaps.then_some(newer.start_ns)
     }
 }
+
+/// Returns the earliest start time of a resource's cumulative points.
+pub(super) fn earliest_start_ns(resource: &OtlpMessage<'_>) -> Result<Option<u64>, PushError> {
+    let mut earliest_ns = None;
+    resource.each(2, "scopeMetrics", |scope| {
+        scope.each(2, "metrics", |metric| {
+            for kind in &KINDS {
+                let data = metric.message(kind.number, kind.name)?;
+                if kind.name == "gauge"
+                    || data.integer(2, "aggregationTemporality").ok() != Some(super::CUMULATIVE)
+                {
+                    continue;
+                }
+                data.each(1, "dataPoints", |point| {
+                    let start_ns = point.integer(2, "startTimeUnixNano").ok().filter(|ns| *ns > 0);
+                    earliest_ns = earliest_ns.into_iter().chain(start_ns).min();
+                    Ok(())
+                })?;
+            }
+            Ok(())
+        })
+    })?;
+    Ok(earliest_ns)
+}
+
+/// Has the start time of a process, in milliseconds.
+pub(super) const PROCESS_LABEL: &str = "strobe_process";
 
 #[cfg(test)]
 mod tests {
@@ -55,7 +90,7 @@ mod tests {
             ("one process", &[(1, 10), (1, 20), (1, 20), (1, 15)][..], None),
             ("a restart", &[(1, 10), (12, 20), (12, 30)], None),
             ("a repeated request after a restart", &[(1, 10), (12, 20), (1, 10)], None),
-            ("a handover between two exports", &[(1, 10), (5, 20), (5, 30)], None),
+            ("a start before the other's last export", &[(1, 10), (5, 20)], Some(5)),
             ("a start at each point", &[(1, 10), (10, 20), (20, 30)], None),
             ("the older exports again", &[(1, 10), (2, 11), (1, 20)], Some(2)),
             ("the newer arrives late", &[(1, 20), (2, 11)], Some(2)),
@@ -63,7 +98,7 @@ mod tests {
         ] {
             let table = LastStarts::new(4);
             let mut points = points.iter().map(|&(start_ns, time_ns)| PointStart {
-                series: 7,
+                series: 6,
                 start_ns,
                 time_ns,
             });

@@ -3,7 +3,6 @@
 use crate::cluster::encoding::encode_fields;
 use crate::cluster::gather::{QueryRun, TaskCost};
 use crate::cluster::task::{BrokerTask, LocalScan, TaskKind};
-use crate::demotion::{deletion_guard, within_scope, without_guards};
 use crate::engine::{LogEngine, checked_range};
 use crate::error::LogQueryError;
 use crate::lines::json::to_json;
@@ -13,7 +12,8 @@ use crate::syntax::ast::LogQlExpr;
 use crate::syntax::parse;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
-use strobe_log_store::{DeletionStatus, LogDeletion};
+use strobe_log_store::{DeletionStatus, LogDeletion, guard_for_last_release};
+use strobe_store::{CompiledMatcher, LabelMatcher};
 
 /// A request to delete lines.
 #[derive(Clone, Copy, Debug)]
@@ -35,7 +35,7 @@ pub struct DeleteRequest<'a> {
 pub struct DeletionOutcome {
     /// The request's id.
     pub id: String,
-    /// The brokers that did not get it, and the demoted labels by which it could not select.
+    /// The brokers that did not get it.
     pub warnings: Vec<String>,
 }
 
@@ -81,12 +81,19 @@ impl LogEngine<'_> {
             return Err(LogQueryError::invalid("the end of a deletion must be after its start"));
         }
 
-        // `env!="prod"` would otherwise delete the lines whose `env="prod"` is in their metadata.
-        log.matchers.extend(deletion_guard(&log.matchers));
-        log.matchers = within_scope(&log.matchers, self.scope);
+        let missing: Vec<_> = self.scope.missing_from(&log.matchers).cloned().collect();
+        log.matchers.extend(missing);
+        let query = log.to_string();
+        let accepts_absence =
+            |matcher: &&LabelMatcher| CompiledMatcher::new(matcher).is_ok_and(|it| it.matches(""));
+        let unsure = log.matchers.iter().filter(accepts_absence);
+        let names: Vec<_> = unsure.map(|matcher| matcher.name.as_str()).collect();
+        let guard = (!names.is_empty()).then(|| guard_for_last_release(&names));
+        log.matchers.extend(guard);
+
         let deletion = LogDeletion {
             id: request.id.to_owned(),
-            query: log.to_string(),
+            query,
             conditions: deletion_conditions(&log)?,
             matchers: log.matchers,
             time_ns,
@@ -182,14 +189,6 @@ impl BrokerTask for DeleteTask {
 
     fn run(&self, local: &mut LocalScan<'_>) -> Result<bool, LogQueryError> {
         local.engine.store.delete(self.deletion.clone())?;
-
-        let matchers = without_guards(&self.deletion.matchers);
-        for name in local.lost_labels(&matchers, self.deletion.time_ns.clone())? {
-            local.notes.warnings.push(format!(
-                "lines that have {name} as structured metadata were not deleted, because a selector does not \
-                 see it; select them by their other labels and a line filter"
-).into());
-        }
         Ok(true)
     }
 }

@@ -28,7 +28,6 @@ mod tail;
 
 // How they reach the stores.
 mod cluster;
-mod demotion;
 
 #[cfg(test)]
 mod tests;

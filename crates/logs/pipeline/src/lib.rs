@@ -53,7 +53,7 @@ pub use multiline::{LineRole, TraceDetector};
 pub use partial::NextPiece;
 pub use state::DecoderState;
 pub use steps::{PipelineRunner, PipelineSet, PipelineSetError, StepOutcome, StepReport};
-pub use timestamp::{SenderClock, WriterZone};
+pub use timestamp::{SenderClock, WriterZone, absolute_time_ns};
 
 #[cfg(test)]
 mod tests;

@@ -3,7 +3,7 @@
 use crate::block::BLOCK_RAW_BYTES;
 use crate::error::LogStoreError;
 use crate::levels::{LEVEL_LABEL, LevelTest, LineLevel, PARSED_LEVEL_LABEL};
-use crate::stream::{LogStream, StreamSelector};
+use crate::stream::{LogStream, StreamMatch, StreamSelector};
 use std::sync::Arc;
 use strobe_store::LabelMatcher;
 use strobe_wire::logs::{LogEntry, LogLabel, LogLevel};
@@ -40,7 +40,7 @@ pub(crate) struct CompiledConfig {
     selectors: Vec<RuleSelector>,
     /// Earlier settings. An entry stays for as long as any of them keeps it.
     pub(crate) held: Vec<Arc<Self>>,
-    /// `None` unless a rule tests the level. It differs between settings that treat some level differently.
+    /// `None` without rules. It differs between settings that treat some lines of one stream differently.
     pub(crate) level_rules_hash: Option<u64>,
 }
 
@@ -105,14 +105,19 @@ impl RuleSelector {
     }
 
     pub(crate) fn matches(&self, stream: &LogStream, level: LineLevel<'_>) -> bool {
-        self.streams.matches(stream) && self.levels.iter().all(|test| test.passes(stream, level))
+        self.streams.selects(&stream.labels, level.metadata)
+            && self.levels.iter().all(|test| test.passes(stream, level))
     }
 
     /// Returns whether it is up to each line of a stream whether the rule matches.
     fn depends_on_line(&self, stream: &LogStream) -> bool {
-        !self.levels.is_empty()
-            && stream.label(LEVEL_LABEL).is_empty()
-            && self.streams.matches(stream)
+        match self.streams.test(&stream.labels) {
+            StreamMatch::Nothing => false,
+            StreamMatch::ByEntry => true,
+            StreamMatch::Everything => {
+                !self.levels.is_empty() && stream.label(LEVEL_LABEL).is_empty()
+            }
+        }
     }
 }
 
@@ -140,16 +145,15 @@ impl CompiledConfig {
     ) -> Result<Self, LogStoreError> {
         let selectors = settings.retention_rules.iter().map(RuleSelector::new);
 
-        // A set, so that the hash stays the same when settings with the same levels are held.
+        // A set, so that the hash stays the same when equal settings are held.
         let all = || held.iter().map(|it| &it.settings).chain([&settings]);
         let by_level = |it: &LogStoreConfig| {
-            let rules = it.retention_rules.iter().filter(|rule| rule.tests_level());
-            format!("{LEVEL_TEST_VERSION} {} {:?}", it.retention_ms, Vec::from_iter(rules))
+            format!("{LEVEL_TEST_VERSION} {} {:?}", it.retention_ms, it.retention_rules)
         };
         let texts = std::collections::BTreeSet::from_iter(all().map(by_level));
-        let tests_level = all().flat_map(|it| &it.retention_rules).any(RetentionRule::tests_level);
+        let has_rules = all().any(|it| !it.retention_rules.is_empty());
         let level_rules_hash =
-            tests_level.then(|| crc32c::crc32c(String::from_iter(texts).as_bytes()).into());
+            has_rules.then(|| crc32c::crc32c(String::from_iter(texts).as_bytes()).into());
         Ok(Self {
             selectors: selectors.collect::<Result<_, _>>()?,
             settings,
@@ -193,8 +197,10 @@ impl CompiledConfig {
     /// levels neither give that protection from the size limit, nor take it.
     pub(crate) fn protects(&self, stream: &LogStream) -> bool {
         self.with_held().any(|config| {
-            let decides =
-                |rule: &RuleSelector| rule.levels.is_empty() && rule.streams.matches(stream);
+            let decides = |rule: &RuleSelector| {
+                rule.levels.is_empty()
+                    && rule.streams.test(&stream.labels) == StreamMatch::Everything
+            };
             let rule = config.selectors.iter().position(decides);
             rule.is_some_and(|rule| {
                 config.retention_of_rule_ns(rule) > to_ns(config.settings.retention_ms)
@@ -215,7 +221,8 @@ impl CompiledConfig {
     pub(crate) fn example_levels(&self) -> impl Iterator<Item = LineLevel<'_>> {
         let tests = self.selectors.iter().flat_map(|selector| &selector.levels);
         let given = tests.flat_map(LevelTest::named_values).chain(["some other level"]);
-        let given = given.map(|given| LineLevel { parsed: LogLevel::Unknown, given: Some(given) });
+        let given = given
+            .map(|given| LineLevel { given: Some(given), ..LineLevel::parsed(LogLevel::Unknown) });
         LogLevel::ALL.into_iter().map(LineLevel::parsed).chain(given)
     }
 

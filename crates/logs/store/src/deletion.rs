@@ -113,7 +113,7 @@ impl NumberedDeletion {
     pub(crate) fn may_affect(&self, chunk: &ChunkInfo) -> bool {
         self.reach != DeletionReach::Inherited
             && chunk.times.overlaps(&self.request.time_ns)
-            && self.selector.matches(&chunk.origin.stream)
+            && self.selector.may_select(&chunk.origin.stream.labels)
     }
 }
 

@@ -5,17 +5,19 @@
 //! either excludes it.
 
 use crate::config::{CompiledConfig, cutoff_ns};
+use crate::demoted::has_demoted;
 use crate::stream::LogStream;
 use std::sync::Arc;
 use strobe_store::{CompiledMatcher, LabelMatcher, MatchOp};
-use strobe_wire::logs::{LogEntry, LogLevel};
+use strobe_wire::logs::{LogEntry, LogLevel, LogMetadata};
 
-/// What a line itself says of its level.
+/// What a line itself says of its level, and of its demoted labels.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LineLevel<'a> {
     pub(crate) parsed: LogLevel,
     /// Its metadata `detected_level`.
     pub(crate) given: Option<&'a str>,
+    pub(crate) metadata: LogMetadata<'a>,
 }
 
 /// One matcher of a rule, on the level.
@@ -42,11 +44,11 @@ impl<'a> LineLevel<'a> {
         let mut fields = entry.metadata.fields();
         let field = fields.find(|field| field.name == LEVEL_LABEL && !field.value.is_empty());
         let given = field.map(|field| field.value).filter(|given| *given != entry.level.name());
-        Self { parsed: entry.level, given }
+        Self { parsed: entry.level, given, metadata: entry.metadata }
     }
 
     pub(crate) fn parsed(parsed: LogLevel) -> Self {
-        Self { parsed, given: None }
+        Self { parsed, given: None, metadata: LogMetadata(&[]) }
     }
 }
 
@@ -95,9 +97,10 @@ impl LevelCutoffs {
             return false;
         }
         let level = LineLevel::of(entry);
-        let oldest_ns = match level.given {
-            None => self.by_level_ns[entry.level as usize],
-            Some(_) => cutoff_ns(self.now_ns, self.config.line_retention_ns(&self.stream, level)),
+        let oldest_ns = if level.given.is_none() && !has_demoted(&self.stream.labels) {
+            self.by_level_ns[entry.level as usize]
+        } else {
+            cutoff_ns(self.now_ns, self.config.line_retention_ns(&self.stream, level))
         };
         entry.time_ns < oldest_ns
     }

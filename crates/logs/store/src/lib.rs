@@ -19,6 +19,7 @@ mod config;
 mod cut_report;
 mod deletion;
 mod deletion_requests;
+mod demoted;
 mod directory;
 mod error;
 mod evicted;
@@ -46,6 +47,7 @@ pub use check::{LogCheckReport, check};
 pub use config::{LogStoreConfig, RetentionRule, RetentionRules};
 pub use deletion::{DeletionStatus, LogDeletion};
 pub use deletion_requests::JoiningData;
+pub use demoted::{DEMOTED_LABEL, demoted_names, guard_for_last_release, with_demoted};
 pub use error::{LineFilterError, LogStoreError};
 pub use fields::classes::{ClassedChunk, LineClasses};
 pub use fields::projection::{
@@ -61,10 +63,11 @@ pub use scan::request::{
     ArrivalCursor, ClassRequest, ScanOrder, ScanRequest, ScanSummary, ScannedEntry, SourceCoverage,
     StreamVolume, TailSummary,
 };
+pub use scan::restorer::LabelRestorer;
 pub use scan::snapshot::LogSnapshot;
 pub use segment::reader::segment_outline;
 pub use store::{LogStore, LogStoreStats};
-pub use stream::LogStream;
+pub use stream::{LogStream, StreamMatch, StreamSelector};
 pub use transfer::portable::PortableSegment;
 pub use write::intake::AppendedRun;
 pub use write::writer::LogWriter;

@@ -1,13 +1,14 @@
 //! Streams, their order in a segment, and selectors.
 
 use crate::bloom;
+use crate::demoted::{DEMOTED_LABEL, demoted_names, is_guard_for_last_release};
 use crate::error::LogStoreError;
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use strobe_store::{CompiledMatcher, LabelMatcher};
 use strobe_wire::limits::LABELS_MAX;
-use strobe_wire::logs::{LogLabel, varint};
+use strobe_wire::logs::{LogLabel, LogMetadata, varint};
 
 /// A set of labels.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -20,10 +21,21 @@ pub struct LogStream {
 
 /// Compiled label matchers, all of which must hold.
 #[derive(Debug, Default)]
-pub(crate) struct StreamSelector {
+pub struct StreamSelector {
     matchers: Vec<CompiledMatcher>,
     /// A selected stream has one [`label_key`] of each list.
     required_keys: Vec<Vec<u64>>,
+}
+
+/// Which of a stream's entries a selector selects.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum StreamMatch {
+    /// None of them.
+    Nothing,
+    /// It tests a demoted label, so each entry has to be tested.
+    ByEntry,
+    /// All of them.
+    Everything,
 }
 
 impl LogStream {
@@ -37,7 +49,7 @@ impl LogStream {
     /// Returns a label's value, which is empty if the label is absent.
     #[must_use]
     pub fn label(&self, name: &str) -> &str {
-        self.labels.iter().find(|label| label.name == name).map_or("", |label| &label.value)
+        own_label(&self.labels, name).unwrap_or_default()
     }
 
     pub(crate) fn service(&self) -> &str {
@@ -102,26 +114,63 @@ impl Hash for LogStream {
 }
 
 impl StreamSelector {
-    pub(crate) fn new(matchers: &[LabelMatcher]) -> Result<Self, LogStoreError> {
-        let matchers: Vec<_> =
-            matchers.iter().map(CompiledMatcher::new).collect::<Result<_, _>>()?;
+    /// Compiles the matchers of a selector.
+    ///
+    /// # Errors
+    /// One is invalid.
+    pub fn new(matchers: &[LabelMatcher]) -> Result<Self, LogStoreError> {
+        let heeded = matchers.iter().filter(|matcher| !is_guard_for_last_release(matcher));
+        let matchers: Vec<_> = heeded.map(CompiledMatcher::new).collect::<Result<_, _>>()?;
         let keys_of = |matcher: &CompiledMatcher| {
             let values = matcher.listed_values().unwrap_or_else(|| vec![""]);
-            values.into_iter().map(|value| label_key(&matcher.name, value)).collect()
+            let keys = values.into_iter().map(|value| label_key(&matcher.name, value));
+            keys.chain([label_key(DEMOTED_LABEL, "")]).collect()
         };
         let required_keys =
             matchers.iter().filter(|matcher| !matcher.matches("")).map(keys_of).collect();
         Ok(Self { matchers, required_keys })
     }
 
-    pub(crate) fn matches(&self, stream: &LogStream) -> bool {
-        self.matchers.iter().all(|matcher| matcher.matches(stream.label(&matcher.name)))
+    /// Tests a stream by its own labels.
+    #[must_use]
+    pub fn test(&self, labels: &[LogLabel]) -> StreamMatch {
+        let mut found = StreamMatch::Everything;
+        for matcher in &self.matchers {
+            match own_label(labels, &matcher.name) {
+                None if is_demoted(labels, &matcher.name) => found = StreamMatch::ByEntry,
+                value if matcher.matches(value.unwrap_or_default()) => {}
+                _ => return StreamMatch::Nothing,
+            }
+        }
+        found
     }
 
-    /// Returns `None` if the stream is malformed.
-    pub(crate) fn matches_encoded(&self, stream: &[u8]) -> Option<bool> {
+    /// Returns whether it may select any of a stream's entries.
+    #[must_use]
+    pub fn may_select(&self, labels: &[LogLabel]) -> bool {
+        self.test(labels) != StreamMatch::Nothing
+    }
+
+    /// Tests one entry by the labels that it was sent with.
+    #[must_use]
+    pub fn selects(&self, labels: &[LogLabel], metadata: LogMetadata<'_>) -> bool {
+        self.matchers.iter().all(|matcher| {
+            let name = matcher.name.as_str();
+            let demoted = || {
+                let field = metadata.fields().find(|field| field.name == name)?;
+                is_demoted(labels, name).then_some(field.value)
+            };
+            matcher.matches(own_label(labels, name).or_else(demoted).unwrap_or_default())
+        })
+    }
+
+    /// Returns `false` only if it selects nothing of a stream, and `None` if that is malformed.
+    pub(crate) fn may_select_encoded(&self, stream: &[u8]) -> Option<bool> {
         for matcher in &self.matchers {
-            if !matcher.matches(encoded_label(stream, &matcher.name)?) {
+            let value = encoded_label(stream, &matcher.name)?;
+            if !matcher.matches(value)
+                && (!value.is_empty() || encoded_label(stream, DEMOTED_LABEL)?.is_empty())
+            {
                 return Some(false);
             }
         }
@@ -142,6 +191,14 @@ impl StreamSelector {
 /// Returns what stands for a label in a stored filter. With an empty value, it stands for the name.
 pub(crate) fn label_key(name: &str, value: &str) -> u64 {
     u64::from(crc32c::crc32c(name.as_bytes())) << 32 | u64::from(crc32c::crc32c(value.as_bytes()))
+}
+
+fn own_label<'a>(labels: &'a [LogLabel], name: &str) -> Option<&'a str> {
+    labels.iter().find(|label| label.name == name).map(|label| label.value.as_str())
+}
+
+fn is_demoted(labels: &[LogLabel], name: &str) -> bool {
+    demoted_names(labels).any(|demoted| demoted == name)
 }
 
 fn encoded_label<'a>(mut stream: &'a [u8], name: &str) -> Option<&'a str> {

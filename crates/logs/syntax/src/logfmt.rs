@@ -18,7 +18,26 @@ pub fn take_pair<'a>(
     rest: &mut &'a [u8],
     strictness: Strictness,
 ) -> Result<LogfmtPair<'a>, &'static str> {
-    let is_plain = |byte| byte > b' ' && byte != b'=' && byte != b'"';
+    match strictness {
+        Strictness::Loki => take_pair_of(rest, is_plain),
+        Strictness::Lenient => take_pair_of(rest, |byte| !byte.is_ascii_whitespace()),
+    }
+}
+
+/// Like [`take_pair`], for a query. Unless it is strict, it keeps a value such as `/a?b=c`, which Loki drops.
+#[inline]
+pub fn take_queried_pair<'a>(
+    rest: &mut &'a [u8],
+    is_strict: bool,
+) -> Result<LogfmtPair<'a>, &'static str> {
+    if is_strict { take_pair_of(rest, is_plain) } else { take_pair_of(rest, |byte| byte > b' ') }
+}
+
+#[inline]
+fn take_pair_of<'a>(
+    rest: &mut &'a [u8],
+    is_in_value: impl Fn(u8) -> bool,
+) -> Result<LogfmtPair<'a>, &'static str> {
     let key = take_while(rest, is_plain);
     let mut value = None;
     if let Some(after) = rest.strip_prefix(b"=").filter(|_| !key.is_empty()) {
@@ -31,10 +50,7 @@ pub fn take_pair<'a>(
             })?;
             return Ok(LogfmtPair { key, value: Some(value), is_quoted: true });
         }
-        value = Some(match strictness {
-            Strictness::Loki => take_while(rest, is_plain),
-            Strictness::Lenient => take_while(rest, |byte| !byte.is_ascii_whitespace()),
-        });
+        value = Some(take_while(rest, is_in_value));
     }
 
     match rest.first() {
@@ -42,6 +58,10 @@ pub fn take_pair<'a>(
         Some(b'"') => Err("unexpected '\"'"),
         _ => Ok(LogfmtPair { key, value, is_quoted: false }),
     }
+}
+
+fn is_plain(byte: u8) -> bool {
+    byte > b' ' && byte != b'=' && byte != b'"'
 }
 
 pub fn take_while<'a>(rest: &mut &'a [u8], belongs: impl Fn(u8) -> bool) -> &'a [u8] {

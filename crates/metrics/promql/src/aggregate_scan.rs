@@ -236,19 +236,27 @@ fn is_name(matcher: &LabelMatcher) -> bool {
     matcher.name == NAME && matcher.op == MatchOp::Equal
 }
 
-/// Returns whether it is certain that no two series of `parts` have the same labels.
+/// Returns whether it is certain that no two series of `parts` have the same labels at one time.
 pub(crate) fn all_series_differ(parts: &[SelectedPart]) -> bool {
     let mut lists = HashSet::new();
     let mut owners = HashSet::with_capacity(parts.len());
 
-    parts.iter().all(|part| {
+    // A host has a part for each time in which it has had some labels.
+    parts.chunk_by(|a, b| a.source_key() == b.source_key()).all(|periods| {
         // Parts that share a list of columns have the same series, so each list is checked once.
-        let plain = !lists.insert(part.list()) || part.is_plain();
+        let plain = periods.iter().all(|part| !lists.insert(part.list()) || part.is_plain());
+        let repeats = |(at, part): (usize, &SelectedPart)| {
+            periods[..at].iter().any(|earlier| earlier.source_pairs().eq(part.source_pairs()))
+        };
 
         // In a plain part all series have the `job` and `instance` of their source, so the first series
         // stands for all.
-        let owner = (part.label(0, "job"), part.label(0, "instance"));
-        plain && owner.0.is_some() && owner.1.is_some() && owners.insert(owner)
+        let owner = (periods[0].label(0, "job"), periods[0].label(0, "instance"));
+        plain
+            && !periods.iter().enumerate().any(repeats)
+            && owner.0.is_some()
+            && owner.1.is_some()
+            && owners.insert(owner)
     })
 }
 

@@ -115,6 +115,13 @@ impl QueryEngine {
         self
     }
 
+    /// Gives all samples of a host its present labels, so that the windows of rules span a change of those.
+    #[must_use]
+    pub fn ignoring_label_history(mut self) -> Self {
+        self.options.ignores_label_history = true;
+        self
+    }
+
     /// Chooses the dialect of this engine, and of those made from it.
     #[must_use]
     pub fn with_version(self, version: PromQlVersion) -> Self {

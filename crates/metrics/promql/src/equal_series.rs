@@ -207,6 +207,8 @@ fn combined(a: &RollupRow, b: &RollupRow) -> RollupRow {
         max: a.max.max(b.max),
         sum: a.sum + b.sum,
         count: a.count + b.count,
+        // Which of their samples come first is not known.
+        course: if a.count < 1.0 { b.course } else { a.course.filter(|_| b.count < 1.0) },
         ..*later
     }
 }

@@ -15,4 +15,6 @@ pub struct ReadOptions {
     /// How far an instant selector looks back. Default: five minutes.
     pub(crate) lookback_ms: Option<i64>,
     pub(crate) owners: SeriesOwners,
+    /// Whether all samples of a host have its present labels.
+    pub(crate) ignores_label_history: bool,
 }

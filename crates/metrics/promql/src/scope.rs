@@ -120,12 +120,15 @@ impl LabelScope {
         })
     }
 
-    /// Returns `matchers` together with those of the scope.
+    /// Returns `matchers` together with those of the scope, which hold for a host's present labels.
     #[must_use]
     pub fn narrow<'a>(&self, matchers: &'a [LabelMatcher]) -> Cow<'a, [LabelMatcher]> {
         match self.matchers() {
             [] => Cow::Borrowed(matchers),
-            required => Cow::Owned([matchers, required].concat()),
+            required => {
+                let mark = [LabelMatcher::before_rights(required.len())];
+                Cow::Owned([matchers, &mark, required].concat())
+            }
         }
     }
 

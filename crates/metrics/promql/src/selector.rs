@@ -15,6 +15,7 @@ use crate::syntax;
 use crate::value::{NAME, RawSeries, SeriesLabels, StepGrid, StepSeries, Vector};
 use crate::windows::WindowBounds;
 use promql_parser::parser::VectorSelector;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -169,13 +170,22 @@ impl Evaluation<'_> {
         Ok(selection)
     }
 
+    /// Returns the matchers with which the stores are asked for a selector.
+    pub(crate) fn narrow<'m>(&self, matchers: &'m [LabelMatcher]) -> Cow<'m, [LabelMatcher]> {
+        let mut matchers = self.scope.narrow(matchers);
+        if self.options.ignores_label_history {
+            matchers.to_mut().push(LabelMatcher::ignoring_history());
+        }
+        matchers
+    }
+
     fn select_everywhere(
         &self,
         matchers: &[LabelMatcher],
         plan: &ReadPlan,
     ) -> Result<Selection, QueryError> {
         // Every selector comes through here. Peers get the scope as ordinary matchers, whatever their version.
-        let matchers = &*self.scope.narrow(matchers);
+        let matchers = &*self.narrow(matchers);
         let (range, depth, limits) = (plan.range, plan.page_depth(), self.scan_limits(plan));
 
         let Some(peers) = self.peer_selector else {

@@ -13,7 +13,7 @@ groups:
     for_share: 0.5
     keep_firing_for: 3m
     definitions:
-      check_down: max by (instance, check) (strobe_check_down)
+      check_down: max by (instance, check) (strobe_check_failed_recently or strobe_check_down)
       check_labels: max without (job) (strobe_check_info)
       # A monitor can give its targets a node's name, but they keep their namespace, and so never count as its agent.
       unverified_node: label_replace(strobe_kubelet_verified{namespace=""} == 0, "node", "$1", "instance", "(.+)")
@@ -60,14 +60,17 @@ groups:
         # Every attempt of 3 minutes has passed, or the check was paused, removed or given other labels.
         ends_when: |-
           $check_down == 0 unless on (instance, check) (strobe_check_up and min_over_time(strobe_check_up[3m]) == 0)
-          or $check_labels == 0
+          or label_replace(
+            $check_labels == 0 or $check_down == 0 unless on (instance, check) strobe_check_up,
+            "strobe_resolution", "the check was paused, removed or changed", "", ""
+          )
         for: 1m
         # The broker's verdict covers a check that comes and goes.
         for_share: 1
         keep_firing_for: 0s
-        labels: {severity: critical, reason: ''}
+        labels: {severity: critical, reason: '', job_title: ''}
         annotations:
-          summary: '{{ if match "^job:" $labels.check }}The job {{ reReplaceAll "^job:" "" $labels.check }}{{ if ne $labels.check (printf "job:%s" $labels.instance) }} on {{ $labels.instance }}{{ end }}{{ else if eq (reReplaceAll "^https?://([^/:?]+).*" "$1" $labels.check) $labels.instance }}{{ $labels.check }}{{ else }}Check {{ $labels.check }} on {{ $labels.instance }}{{ end }} is failing{{ with $labels.reason }}: {{ . }}{{ end }}'
+          summary: '{{ if match "^job:" $labels.check }}The job {{ $name := or $labels.job_title (reReplaceAll "^job:" "" $labels.check) }}{{ $name }}{{ if ne $name $labels.instance }} on {{ $labels.instance }}{{ end }}{{ else if eq (reReplaceAll "^https?://([^/:?]+).*" "$1" $labels.check) $labels.instance }}{{ $labels.check }}{{ else }}Check {{ $labels.check }} on {{ $labels.instance }}{{ end }} is failing{{ with $labels.reason }}: {{ . }}{{ end }}'
           description: 'Check the service. The Checks page has its history.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=CheckFailing'
 
@@ -202,11 +205,11 @@ groups:
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=FilesystemNotMounted'
 
       - alert: MountUnresponsive
-        # A mount that the agent may not read has this error from the start. A healthy one has it for a moment when
-        # another hangs.
+        # A mount that the agent may not read has this error from the start. Strobe's agent tells that from a hang, and
+        # for node_exporter the past has to. A healthy mount has it for a moment when another hangs.
         expr: |-
           max without (device_error) ($mount_error == 1)
-          and ignoring (device_error) ($mount_error offset 10m == 0 or $mount_error offset 1h == 0)
+          and ignoring (device_error) (strobe_filesystem_unresponsive == 1 or $mount_error offset 10m == 0 or $mount_error offset 1h == 0)
         ends_when: max without (device_error) ($mount_error) == 0
         for: 5m
         labels: {severity: critical}
@@ -290,6 +293,174 @@ groups:
             | reReplaceAll "d .*" " days" | reReplaceAll "h .*" " hours" | reReplaceAll "m .*" " minutes" | reReplaceAll "^(1 .*)s" "$1" }}{{ end }}
           description: 'Renew it and reload the service.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=ServiceCertificateEnding'
+
+  - name: strobe-services
+    # The agent's series have the exporters' names. An exporter's `instance` has a port, and its alert is left out while
+    # the agent of that host sees the same fault. Empty labels carry a cause into the message, and are no part of the alert.
+    interval: 15s
+    keep_unknown_for: auto
+    for_share: 0.5
+    keep_firing_for: 3m
+    definitions:
+      exporter_host: '"agent", "$1", "instance", "(.+):[0-9]+"'
+      own_host: '"agent", "$1", "instance", "(.+)"'
+      answers: pg_up == 1 or mysql_up == 1 or redis_up == 1
+      # The agent knows how a server has ended, and for how long it has run.
+      down: |-
+        strobe_service_down == 1
+        or (
+          pg_up == 0 and pg_up offset 10m == 1 or mysql_up == 0 and mysql_up offset 10m == 1
+          or redis_up == 0 and redis_up offset 10m == 1
+        ) unless on (instance, service) strobe_service_down
+      session_labels: datname, state, usename, application_name, backend_type, wait_event_type, wait_event
+      connections_used: |-
+        strobe_service_out_of_connections == 1
+        or sum without ($session_labels) (pg_stat_activity_count) / (pg_settings_max_connections - pg_settings_superuser_reserved_connections)
+        or mysql_global_status_threads_connected / mysql_global_variables_max_connections
+        or redis_connected_clients / (redis_config_maxclients > 0)
+      exhausted: $connections_used >= 0.95
+      # The agent counts only waits of 10 s or more. Exporters count every one.
+      waiters: |-
+        strobe_service_lock_waiters >= 3
+        or sum without ($session_labels) (pg_stat_activity_count{wait_event_type="Lock", wait_event!="advisory"}) >= 10
+        or mysql_global_status_innodb_row_lock_current_waits >= 10 unless on (instance, service) strobe_service_lock_waiters
+      locked: |-
+        $waiters * on (instance, service) group_left (user, application) topk by (instance, service) (1, strobe_service_lock_blocker)
+        or ignoring (user, application) $waiters
+      replicates: |-
+        1 - strobe_service_replication_stopped or redis_master_link_up
+        or mysql_slave_status_slave_io_running * mysql_slave_status_slave_sql_running
+      stopped: $replicates == 0
+      lag: |-
+        pg_replication_lag_seconds - pg_settings_recovery_min_apply_delay_seconds or pg_replication_lag_seconds
+        or mysql_slave_status_seconds_behind_master - mysql_slave_status_sql_delay or mysql_slave_status_seconds_behind_master
+      lagging: |-
+        $lag > 60 and (
+          pg_replication_lag_seconds > pg_replication_lag_seconds offset 3m + 20
+          or mysql_slave_status_seconds_behind_master > mysql_slave_status_seconds_behind_master offset 3m + 20
+        )
+      refusals: max without (err) (rate(redis_errors_total{err="OOM"}[2m]))
+      refusing: $refusals > 0
+      saves: redis_rdb_last_bgsave_status * redis_aof_last_write_status
+      unsaved: $saves == 0
+      # Scanners cause 501 and 505.
+      errors: increase(strobe_http_requests_total{status=~"5..", status!~"501|505"}[1m])
+      error_share: sum without (status) ($errors) / sum without (status) (increase(strobe_http_requests_total[1m]))
+      slowdown: strobe_http_median_duration_seconds / strobe_http_usual_duration_seconds
+      descriptors_used: strobe_service_open_fds / strobe_service_max_fds or process_open_fds / (process_max_fds > 0)
+      short_of_descriptors: $descriptors_used > 0.9
+    rules:
+      - alert: DatabaseDown
+        # A restart is over before this fires.
+        expr: max without (agent) (label_replace($down, $exporter_host) unless on (agent) label_replace($down, $own_host))
+        ends_when: $answers
+        for: 90s
+        labels: {severity: critical, reason: ''}
+        annotations:
+          summary: '{{ if $labels.reason }}The database {{ or $labels.service $labels.job }} on {{ $labels.instance }} {{ $labels.reason }}{{ else }}The exporter {{ or $labels.service $labels.job }} on {{ $labels.instance }} cannot reach its database{{ end }}'
+          description: 'Find the cause in its log, and start it again. If it was removed on purpose, restart the agent.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=DatabaseDown'
+
+      - alert: DatabaseLocked
+        expr: max without (agent) (label_replace($locked, $exporter_host) unless on (agent) label_replace($locked, $own_host))
+        ends_when: $answers
+        for: 2m
+        labels: {severity: critical, user: '', application: ''}
+        annotations:
+          summary: '{{ $value }} queries of {{ or $labels.service $labels.job }} on {{ $labels.instance }} wait for a lock{{ with $labels.user }} that the user {{ . }} holds{{ end }}{{ with $labels.application }}, from the application {{ . }}{{ end }}'
+          description: 'End the blocking transaction, or its session.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=DatabaseLocked'
+
+      - alert: DatabaseConnectionsExhausted
+        # Queries that wait for a lock hold their connections.
+        expr: max without (agent) (label_replace($exhausted, $exporter_host) unless on (agent) label_replace($exhausted, $own_host))
+        ends_when: $connections_used < 0.85
+        defers_to: {alert: DatabaseLocked, equal: [instance, service]}
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The database {{ or $labels.service $labels.job }} on {{ $labels.instance }} is out of connections'
+          description: 'Find the client that holds them. Shrink its pool, or raise the limit of the server.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=DatabaseConnectionsExhausted'
+
+      - alert: ReplicationStopped
+        expr: max without (agent) (label_replace($stopped, $exporter_host) unless on (agent) label_replace($stopped, $own_host))
+        ends_when: $replicates == 1
+        for: 5m
+        labels: {severity: warning, master_uuid: ''}
+        annotations:
+          summary: 'Replication to {{ or $labels.service $labels.job }} on {{ $labels.instance }} has stopped'
+          description: 'Check that its primary is up and reachable, and read the log of the replica.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=ReplicationStopped'
+
+      - alert: ReplicationLagging
+        # A replica that has replayed all that it has received has no lag, however idle its primary is.
+        expr: max without (agent) (label_replace($lagging, $exporter_host) unless on (agent) label_replace($lagging, $own_host))
+        ends_when: $lag < 30
+        defers_to: {alert: ReplicationStopped, equal: [instance, service]}
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The replica {{ or $labels.service $labels.job }} on {{ $labels.instance }} is {{ $value | humanizeDuration }} behind, and falling further behind'
+          description: 'Check its disk and CPU, and look for a query that blocks the replay.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=ReplicationLagging'
+
+      - alert: RedisOutOfMemory
+        # A cache that evicts refuses nothing.
+        expr: max without (agent) (label_replace($refusing, $exporter_host) unless on (agent) label_replace($refusing, $own_host))
+        ends_when: $refusals == 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ or $labels.service $labels.job }} on {{ $labels.instance }} refuses writes for lack of memory'
+          description: 'Raise maxmemory, delete keys, or set a maxmemory-policy that evicts.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=RedisOutOfMemory'
+
+      - alert: RedisCannotSave
+        expr: max without (agent) (label_replace($unsaved, $exporter_host) unless on (agent) label_replace($unsaved, $own_host))
+        ends_when: $saves == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ or $labels.service $labels.job }} on {{ $labels.instance }} cannot save its data to disk'
+          description: 'By default it refuses writes meanwhile. Check the space and the permissions of its directory.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=RedisCannotSave'
+
+      - alert: RequestsFailing
+        # A burst of errors leaves the window before this fires. Each log is judged by itself, so a busy site hides no other.
+        expr: |-
+          topk by (instance, service) (1, 100 * $error_share >= 20 and sum without (status) ($errors) >= 2)
+          * on (instance, service, log) group_left (status) sgn(topk by (instance, service, log) (1, $errors > 0))
+        ends_when: max without (log) ($error_share) < 0.05
+        for: 75s
+        labels: {severity: critical, log: '', status: ''}
+        annotations:
+          summary: '{{ $value | printf "%.0f" }} % of the requests to {{ or $labels.service $labels.job }} on {{ $labels.instance }} fail with status {{ $labels.status }}{{ if eq $labels.status "502" }}: its upstream is down{{ else if eq $labels.status "503" }}: no upstream is available{{ else if eq $labels.status "504" }}: its upstream does not respond{{ end }}'
+          description: 'They are in {{ $labels.log }}. Check the error log of the server, and the application behind it.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=RequestsFailing'
+
+      - alert: RequestsSlow
+        # The median of a few milliseconds varies by as much.
+        expr: topk by (instance, service) (1, $slowdown >= 5 and strobe_http_median_duration_seconds >= 0.05)
+        ends_when: max without (log) ($slowdown) < 3 or max without (log) (strobe_http_median_duration_seconds) < 0.03
+        defers_to: {alert: RequestsFailing, equal: [instance, service]}
+        for: 4m
+        labels: {severity: warning, log: ''}
+        annotations:
+          summary: 'Requests to {{ or $labels.service $labels.job }} on {{ $labels.instance }} take {{ $value | printf "%.0f" }} times as long as usual'
+          description: 'They are in {{ $labels.log }}. Check the application behind the server, and its database.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=RequestsSlow'
+
+      - alert: DescriptorsExhausted
+        expr: max without (agent) (label_replace($short_of_descriptors, $exporter_host) unless on (agent) label_replace($short_of_descriptors, $own_host))
+        ends_when: $descriptors_used < 0.8
+        defers_to: [{alert: RequestsFailing, equal: [instance, service]}, {alert: DatabaseConnectionsExhausted, equal: [instance, service]}]
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ or $labels.service $labels.job }} on {{ $labels.instance }} has used {{ $value | humanizePercentage }} of its file descriptors'
+          description: 'At the limit it cannot open files or accept connections. Fix the leak, or raise the limit.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=DescriptorsExhausted'
 
   - name: strobe-hardware
     interval: 2m
@@ -805,6 +976,7 @@ groups:
         expr: |-
           strobe_systemd_unit_failed{$lasting_units, $needed_units} == 1
           or on (instance, name) max without (state, type) (node_systemd_unit_state{state="failed", $lasting_units, $needed_units}) == 1
+        defers_to: {alert: DatabaseDown, equal: [instance, name]}
         for: 2m
         keep_firing_for: 4m
         keep_unknown_for: 0s

@@ -94,7 +94,7 @@ FilesystemNotMounted:
     expr: 'strobe_fstab_mounted'
 
 MountUnresponsive:
-  meaning: 'A mount that worked has been hanging or failing for 5 minutes.'
+  meaning: 'A mount has been hanging or failing for 5 minutes.'
   chart:
     title: Responds
     unit: state
@@ -171,6 +171,96 @@ ServiceCertificateEnding:
     min: 1
     max: 90
     places: [{text: ', {} * 86400'}, {text: 'time() < {} * 86400'}]
+
+DatabaseDown:
+  meaning: 'A database that had run for 10 minutes was killed, or has not responded for 90 seconds.'
+  chart:
+    title: Database answers
+    unit: state
+    topic: other
+    by: [instance, agent_host, service]
+    expr: 'pg_up or mysql_up or redis_up'
+
+DatabaseLocked:
+  meaning: 'For 2 minutes, at least 3 queries have each been waiting for a lock for 10 seconds or more.'
+  chart:
+    title: Waiting queries
+    unit: count
+    topic: other
+    by: [instance, agent_host, service]
+    expr: 'strobe_service_lock_waiters or mysql_global_status_innodb_row_lock_current_waits or sum by (instance) (pg_stat_activity_count{wait_event_type="Lock"})'
+
+DatabaseConnectionsExhausted:
+  meaning: 'A database has used 95 % of its connections, or refused new ones, for 2 minutes.'
+  chart:
+    title: Connections
+    unit: count
+    topic: other
+    by: [instance, agent_host, service]
+    expr: 'sum by (instance, service) (pg_stat_activity_count) or mysql_global_status_threads_connected or redis_connected_clients'
+
+ReplicationStopped:
+  meaning: 'A replica has received nothing from its primary, or applied nothing, for 5 minutes.'
+  chart:
+    title: Replication runs
+    unit: state
+    topic: other
+    by: [instance, agent_host, service]
+    expr: '1 - strobe_service_replication_stopped or redis_master_link_up or mysql_slave_status_slave_io_running * mysql_slave_status_slave_sql_running'
+
+ReplicationLagging:
+  meaning: 'A replica is over a minute behind its primary, and has been falling further behind for 3 minutes.'
+  chart:
+    title: Lag
+    unit: seconds
+    topic: other
+    by: [instance, agent_host, service]
+    expr: 'pg_replication_lag_seconds or mysql_slave_status_seconds_behind_master'
+
+RedisOutOfMemory:
+  meaning: 'Redis or Valkey keeps refusing writes because it has reached maxmemory.'
+  chart:
+    title: Memory in use
+    unit: bytes
+    topic: other
+    by: [instance, agent_host, service]
+    expr: 'redis_memory_used_bytes'
+
+RedisCannotSave:
+  meaning: 'The last snapshot of Redis or Valkey, or the last write to its append-only file, failed 2 minutes ago.'
+  chart:
+    title: Saving works
+    unit: state
+    topic: other
+    by: [instance, agent_host, service]
+    expr: 'redis_rdb_last_bgsave_status * redis_aof_last_write_status'
+
+RequestsFailing:
+  meaning: 'At least a fifth of the requests in an access log have had a 5xx status for over a minute.'
+  chart:
+    title: Failing requests
+    unit: percent
+    topic: other
+    by: [instance, agent_host, service]
+    expr: '100 * sum by (instance, service, log) (rate(strobe_http_requests_total{status=~"5.."}[1m])) / sum by (instance, service, log) (rate(strobe_http_requests_total[1m]))'
+
+RequestsSlow:
+  meaning: 'The median request in an access log has taken at least 5 times as long as usual for 4 minutes.'
+  chart:
+    title: Median duration
+    unit: seconds
+    topic: other
+    by: [instance, agent_host, service]
+    expr: 'strobe_http_median_duration_seconds'
+
+DescriptorsExhausted:
+  meaning: 'A process has used over 90 % of its limit on file descriptors for 3 minutes.'
+  chart:
+    title: Descriptors in use
+    unit: percent
+    topic: other
+    by: [instance, agent_host, service]
+    expr: '100 * (strobe_service_open_fds / strobe_service_max_fds or process_open_fds / process_max_fds)'
 
 SwapStorm:
   meaning: 'A host has swapped over {threshold} pages a second both in and out for 10 minutes, while processes wait for memory.'

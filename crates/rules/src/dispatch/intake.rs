@@ -5,7 +5,7 @@ use super::dispatcher::AlertDispatcher;
 use super::error::{DispatchError, require, require_times};
 use super::logs::{HistoryEntry, HistoryRecord, excerpt};
 use super::record::RecordTable;
-use crate::alert::ReportedAlert;
+use crate::alert::{RESOLUTION, ReportedAlert};
 use crate::labels::LabelFingerprint;
 use std::sync::Arc;
 
@@ -132,7 +132,8 @@ impl AlertDispatcher {
         };
         let origin = alert.origin.as_ref().filter(|_| entry.summary.is_empty());
         let value = origin.map(|origin| origin.value.clone()).filter(|value| !value.is_empty());
-        self.history.push(HistoryRecord { entry, value }, &mut self.changes);
+        let resolution = alert.annotations.0.get(RESOLUTION).map(|text| excerpt(text));
+        self.history.push(HistoryRecord { entry, value, resolution }, &mut self.changes);
         self.on_alert_change(fingerprint);
     }
 

@@ -28,6 +28,9 @@ pub struct HistoryRecord {
     /// The last value of an alert without a summary, as Prometheus prints it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
+    /// Why it has ended, if its fault was not seen to end.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resolution: Option<String>,
 }
 
 /// An attempt to send a notification, and its result.

@@ -19,6 +19,7 @@ impl AlertDispatcher {
     pub fn notification_context(&self, notification_id: &str) -> NotificationContext {
         let message = self.in_flight.get(notification_id).and_then(|number| self.message(*number));
         message.map_or_else(NotificationContext::default, |message| NotificationContext {
+            causes: std::collections::BTreeMap::new(),
             reason: message.reason,
             route_labels: message.route_labels.clone(),
         })

@@ -119,6 +119,12 @@ impl LineSubject {
         }
     }
 
+    /// Returns the log queries of a LogQL rule.
+    pub(super) fn queries(&self) -> Vec<&LogExpr> {
+        let Self::Counted(sources) = self else { return Vec::new() };
+        sources.iter().map(|source| &source.log).collect()
+    }
+
     /// Returns the stream selectors of a LogQL rule.
     pub(crate) fn selectors(&self) -> Vec<String> {
         let Self::Counted(sources) = self else { return Vec::new() };

@@ -154,7 +154,9 @@ impl ExcerptLine {
     }
 }
 
-fn printable(text: &str) -> String {
+/// Returns the beginning of a text as one line, without colours and control characters.
+#[must_use]
+pub fn printable(text: &str) -> String {
     let mut pieces = text.trim().split("\u{1b}[");
     let first = pieces.next().unwrap_or_default();
     let after_colour = |piece| {

@@ -14,14 +14,17 @@ pub(crate) mod analysis;
 mod excerpt;
 pub(crate) mod language;
 pub(crate) mod owners;
+mod unread_lines;
 mod watch;
 
 #[cfg(test)]
 mod tests;
 
 pub use analysis::{HOST_LABELS, STATISTIC_LABELS};
-pub use excerpt::{ExcerptLine, LINES_ANNOTATION, LINK_ANNOTATION, LogExcerpt};
+pub use excerpt::{ExcerptLine, LINES_ANNOTATION, LINK_ANNOTATION, LogExcerpt, printable};
 pub use language::{is_logql_chart, is_lokis, mark_as_lokis};
+pub use owners::lines_outside;
+pub use unread_lines::unread_lines_reason;
 pub(crate) use watch::KeywordQuery;
 pub use watch::KeywordWatch;
 

@@ -72,7 +72,8 @@ pub(crate) fn query_logs_by_owner(
 }
 
 /// Returns `log` without the lines that lie in any of `scopes`.
-pub(super) fn lines_outside(scopes: &[LabelScope], log: &LogExpr) -> LogExpr {
+#[must_use]
+pub fn lines_outside(scopes: &[LabelScope], log: &LogExpr) -> LogExpr {
     let mut narrowed = log.clone();
     for scope in scopes {
         let matchers = scope.matchers().iter().filter(|matcher| matcher.name != NAME);

@@ -1,7 +1,7 @@
 //! The default mail: one narrow column, with inline styles because mail programs drop style sheets.
 
 use super::markup::{MarkupKind, NamedLink};
-use super::summary::{MessageSummary, SummaryEntry};
+use super::summary::{CAUSE_HEADING, MessageSummary, SummaryEntry};
 use gotmpl::html_escape;
 
 pub(super) fn mail_html(summary: &MessageSummary, notices: &[String], chart_url: &str) -> String {
@@ -59,6 +59,7 @@ fn entry_html(entry: &SummaryEntry) -> String {
     [
         paragraph(&format!("{HEADLINE_STYLE}{color}"), entry.headline.as_str()),
         paragraph("margin:2px 0", &entry.facts),
+        headed_paragraph(CAUSE_HEADING, &entry.findings.join("\n")),
         paragraph(LINES_STYLE, &entry.log_lines.join("\n")),
         paragraph("margin:2px 0;font-size:14px;color:#59636e", entry.details.as_str()),
         paragraph(TEXT_STYLE, entry.description.as_str()),
@@ -69,7 +70,11 @@ fn entry_html(entry: &SummaryEntry) -> String {
 }
 
 fn action_html(action: &str) -> String {
-    paragraph(ACTION_STYLE, action).replacen('>', "><b>What to do:</b> ", 1)
+    headed_paragraph("What to do:", action)
+}
+
+fn headed_paragraph(heading: &str, text: &str) -> String {
+    paragraph(ACTION_STYLE, text).replacen('>', &format!("><b>{heading}</b> "), 1)
 }
 
 fn button(link: &NamedLink, index: usize) -> String {

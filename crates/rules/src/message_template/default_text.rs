@@ -2,7 +2,7 @@
 
 use super::authored_markup::{bold_marked, escape_marked};
 use super::markup::{MarkupKind, TextLimit};
-use super::summary::MessageSummary;
+use super::summary::{CAUSE_HEADING, MessageSummary};
 use crate::rule_template::MarkedText;
 
 /// How much of a summary is written.
@@ -10,6 +10,7 @@ struct TextLayout {
     markup: MarkupKind,
     entry_count: usize,
     log_line_count: usize,
+    finding_count: usize,
     line_chars_max: usize,
     link_count: usize,
 }
@@ -25,6 +26,7 @@ pub(super) fn fitted_text(
         markup,
         entry_count: summary.entries.len().min(ENTRIES_MAX),
         log_line_count: summary.entries.iter().map(|it| it.log_lines.len()).max().unwrap_or(0),
+        finding_count: summary.entries.iter().map(|it| it.findings.len()).max().unwrap_or(0),
         line_chars_max: LINE_CHARS_MAX,
         link_count: summary.links.len(),
     };
@@ -46,6 +48,7 @@ pub(super) fn short_text(summary: &MessageSummary, notices: &[String]) -> String
         .into_iter()
         .chain(headline)
         .chain(facts)
+        .chain(first.and_then(|entry| entry.findings.first()).map(String::as_str))
         .chain(first.and_then(|entry| entry.log_lines.last()).map(String::as_str))
         .chain([summary.action.as_str()]);
 
@@ -70,10 +73,13 @@ impl TextLayout {
             self.log_line_count -= 1;
         } else if LINE_CHARS_MIN < self.line_chars_max {
             self.line_chars_max /= 2;
+        } else if self.finding_count > 1 {
+            self.finding_count -= 1;
         } else if 0 < self.link_count {
             self.link_count -= 1;
-        } else if self.log_line_count > 0 {
+        } else if self.log_line_count + self.finding_count > 0 {
             self.log_line_count = 0;
+            self.finding_count = 0;
         } else {
             return false;
         }
@@ -98,9 +104,16 @@ impl TextLayout {
         for entry in summary.entries.iter().take(self.entry_count) {
             let older_count = entry.log_lines.len().saturating_sub(self.log_line_count);
             let log_lines = entry.log_lines.iter().skip(older_count);
+            let findings = entry.findings.iter().take(self.finding_count);
+            let findings = findings.map(|finding| markup.escape(&limit.cut(finding)));
+            let cause = match join_filled(findings, markup.line_break()) {
+                text if text.is_empty() => text,
+                text => format!("{} {text}", markup.bold(CAUSE_HEADING)),
+            };
             let lines = [
                 bold_marked(markup, &self.headline_limit().cut_marked(&entry.headline)),
                 line(&entry.facts.clone().into()),
+                cause,
                 join_filled(log_lines.map(|it| markup.escape(&limit.cut(it))), markup.line_break()),
                 entry.logs.iter().take(self.link_count).map(|link| markup.link(link)).collect(),
                 line(&entry.description),

@@ -108,6 +108,7 @@ impl MarkupKind {
     pub(super) fn link(self, link: &NamedLink) -> String {
         let NamedLink { name, url } = link;
         match self {
+            Self::Plain | Self::TaggedText if name.ends_with('?') => format!("{name} {url}"),
             Self::Plain | Self::TaggedText => format!("{name}: {url}"),
             Self::Slack => format!("<{}|{name}>", url.replace('&', "&amp;")),
             Self::InlineHtml | Self::MailHtml => {

@@ -136,6 +136,9 @@ impl<'a> MessageRenderer<'a> {
             "acknowledgeURL": self.input.links.acknowledge,
             "silenceURL": self.input.links.silence,
         });
+        for (fingerprint, cause) in &self.context.causes {
+            message["strobe"]["causes"][fingerprint.to_string()] = json!(cause);
+        }
         message
     }
 
@@ -252,7 +255,7 @@ impl<'a> MessageRenderer<'a> {
     }
 
     fn summary(&self) -> &MessageSummary {
-        self.summary.get_or_init(|| MessageSummary::new(&self.input, &self.authors))
+        self.summary.get_or_init(|| MessageSummary::new(&self.input, &self.authors, &self.context))
     }
 }
 

@@ -11,7 +11,7 @@ use crate::alert::ReportedAlert;
 use crate::go_template::go_time::GoTime;
 use crate::labels::{ALERT_NAME, LabelSet};
 use crate::log_rules::{LINES_ANNOTATION, LINK_ANNOTATION, LOG_LINES_MAX};
-use crate::notification::Notification;
+use crate::notification::{AlertCause, Notification, NotificationContext};
 use crate::rule_template::{MarkedText, TextPiece};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -42,10 +42,12 @@ pub(super) struct SummaryEntry {
     pub repeats_title: bool,
     /// Since when, and the value.
     pub facts: String,
+    /// What stood out when it began.
+    pub findings: Vec<String>,
     pub description: MarkedText,
     pub action: MarkedText,
     pub runbook: Option<NamedLink>,
-    /// The log lines behind the alert, oldest first.
+    /// The log lines behind the alert, or the output of its job, oldest first.
     pub log_lines: Vec<String>,
     /// The page with all of them, unless the message has that link once for all.
     pub logs: Option<NamedLink>,
@@ -54,7 +56,12 @@ pub(super) struct SummaryEntry {
 }
 
 impl MessageSummary {
-    pub(super) fn new(input: &MessageInput<'_>, authors: &AnnotationAuthors) -> Self {
+    pub(super) fn new(
+        input: &MessageInput<'_>,
+        authors: &AnnotationAuthors,
+        context: &NotificationContext,
+    ) -> Self {
+        let cause_of = |alert: &ReportedAlert| context.causes.get(&alert.labels.fingerprint());
         let (resolved, firing): (Vec<_>, Vec<_>) = reading_order(input.notification)
             .into_iter()
             .partition(|alert| input.is_resolved(alert));
@@ -79,10 +86,12 @@ impl MessageSummary {
             entries: Vec::new(),
             description: PARAGRAPH_LIMIT.cut_marked(&shared(DESCRIPTION_NAMES)),
             action: PARAGRAPH_LIMIT.cut_marked(&shared(ACTION_NAMES)),
-            links: links_of(input, &firing),
+            links: links_of(input, &firing, firing.iter().find_map(|alert| cause_of(alert))),
         };
         let shown = firing.iter().take(ENTRIES_MAX).chain(resolved.iter().take(ENTRIES_MAX));
-        message.entries = shown.map(|alert| message.entry(input, alert, authors)).collect();
+        message.entries = shown
+            .map(|alert| message.entry(input, alert, authors).with_cause(cause_of(alert)))
+            .collect();
         message
     }
 
@@ -132,6 +141,7 @@ impl MessageSummary {
             logs: logs.filter(|link| !self.links.contains(link)),
             headline: if is_firing { headline } else { headline.after("Resolved: ") },
             facts: facts_of(input, alert),
+            findings: Vec::new(),
             description: unless_shared(DESCRIPTION_NAMES, &self.description),
             action: unless_shared(ACTION_NAMES, &self.action),
             details: self.details_of(alert, runbook.is_some(), authors),
@@ -170,6 +180,16 @@ impl MessageSummary {
     }
 }
 
+impl SummaryEntry {
+    fn with_cause(mut self, cause: Option<&AlertCause>) -> Self {
+        if let Some(cause) = cause {
+            self.findings.clone_from(&cause.findings);
+            self.log_lines.extend_from_slice(&cause.job_output);
+        }
+        self
+    }
+}
+
 /// Returns the alerts as the default message lists them: firing before resolved, the worst and newest first.
 #[must_use]
 pub fn reading_order(notification: &Notification) -> Vec<&ReportedAlert> {
@@ -180,7 +200,11 @@ pub fn reading_order(notification: &Notification) -> Vec<&ReportedAlert> {
     alerts
 }
 
-fn links_of(input: &MessageInput<'_>, firing: &[&ReportedAlert]) -> Vec<NamedLink> {
+fn links_of(
+    input: &MessageInput<'_>,
+    firing: &[&ReportedAlert],
+    cause: Option<&AlertCause>,
+) -> Vec<NamedLink> {
     let page = match firing {
         [] => format!("{}/#/alerts/history", input.external_url),
         [alert] => format!("{}/#/alerts?alert={}", input.external_url, alert.labels.fingerprint()),
@@ -193,6 +217,8 @@ fn links_of(input: &MessageInput<'_>, firing: &[&ReportedAlert]) -> Vec<NamedLin
     let links = [
         NamedLink::new("Acknowledge", &input.links.acknowledge),
         NamedLink::new("Logs", shared(firing, logs_url_of)),
+        cause.and_then(|cause| NamedLink::new("Job", &cause.job_url)),
+        cause.and_then(|cause| NamedLink::new("What changed?", &cause.changes_url)),
         runbook_link(input, shared(firing, runbook_of)),
         NamedLink::new("Silence", &input.links.silence),
         NamedLink::new("Open", &page),
@@ -308,6 +334,7 @@ pub(super) fn one_line(text: &str) -> String {
     TITLE_LIMIT.cut(&words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" "))
 }
 
+pub(super) const CAUSE_HEADING: &str = "Likely cause:";
 const SUMMARY_NAMES: &[&str] = &["summary"];
 const DESCRIPTION_NAMES: &[&str] = &["description", "message"];
 const ACTION_NAMES: &[&str] = &["action"];

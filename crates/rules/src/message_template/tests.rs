@@ -6,7 +6,7 @@ use crate::channels::ChannelSet;
 use crate::go_template::go_time::GoTime;
 use crate::go_template::time_parser::parse_time;
 use crate::labels::LabelSet;
-use crate::notification::Notification;
+use crate::notification::{AlertCause, Notification, NotificationContext};
 use expect_test::expect;
 use jiff::tz::TimeZone;
 use proptest::prelude::*;
@@ -15,6 +15,7 @@ use proptest::test_runner::RngSeed;
 struct MessageFixture {
     channels: ChannelSet,
     notification: Notification,
+    context: NotificationContext,
     markup: MarkupKind,
     limit: TextLimit,
 }
@@ -48,6 +49,7 @@ impl MessageFixture {
         Self {
             channels: ChannelSet::default(),
             notification,
+            context: NotificationContext::default(),
             markup: MarkupKind::Plain,
             limit: TextLimit::NONE,
         }
@@ -66,12 +68,36 @@ impl MessageFixture {
             zone: TimeZone::get("Europe/Berlin").unwrap(),
             now_ms: NOW_MS,
         });
-        renderer.body(
+        renderer.with_context(self.context.clone()).body(
             TemplateField { key: "text", text, default: DEFAULT },
             self.markup,
             self.limit,
         )
     }
+}
+
+#[test]
+fn a_cause_is_in_the_default_message_and_in_no_other_data() {
+    let own_template = "{{ toJson .Alerts }} {{ .CommonAnnotations }}";
+    let mut fixture = MessageFixture::of(&["db-1"]);
+    let before = fixture.render(own_template);
+    let cause = AlertCause {
+        findings: vec!["dd has written 9 GiB".to_owned(), "db logged once: <_> is full".to_owned()],
+        changes_url: "http://s/changes".to_owned(),
+        ..AlertCause::default()
+    };
+    fixture.context.causes.insert(fixture.notification.alerts[0].labels.fingerprint(), cause);
+
+    assert_eq!(fixture.render(own_template), before);
+    let text = fixture.render("{{ .DefaultText }}");
+    assert!(
+        text.contains("\nLikely cause: dd has written 9 GiB\ndb logged once: <_> is full\n"),
+        "{text}"
+    );
+    assert!(text.contains("\nWhat changed? http://s/changes\n"), "{text}");
+
+    fixture.markup = MarkupKind::MailHtml;
+    assert!(fixture.render("{{ .DefaultText }}").contains("db logged once: &lt;_&gt; is full"));
 }
 
 #[test]

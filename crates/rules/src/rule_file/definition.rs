@@ -1,6 +1,7 @@
 //! One recording or alerting rule, read from its YAML.
 
 use super::analysis::{ALERTS, ChartSubject, ExpressionFacts};
+use super::end_labels::find_misfit;
 use super::episode::{
     AlertDeferral, DEFERRAL_KEY, END_KEY, EPISODE_KEYS, EndCondition, SHARE_KEY, has_episode_keys,
     read_share,
@@ -70,6 +71,13 @@ pub struct RuleDefinition {
     source_json: Box<str>,
 }
 
+/// Queries that show whether a rule has anything to judge.
+#[derive(Clone, Copy, Debug)]
+pub struct RuleDataQueries<'a> {
+    pub selector: &'a str,
+    pub presence: &'a str,
+}
+
 /// What a rule does with its result.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RuleKind {
@@ -131,6 +139,20 @@ impl RuleDefinition {
             && !reads_any_metric
             && !metrics.iter().any(|name| exists(name));
         metrics.first().filter(|_| is_missing).map(|name| format!("there are no samples of {name}"))
+    }
+
+    /// Returns why `ends_when` can never end one of its alerts.
+    #[must_use]
+    pub fn impossible_end_reason(&self) -> Option<&str> {
+        self.end.as_ref()?.misfit.as_deref()
+    }
+
+    /// Returns the first selector of a PromQL rule, and a query that has a series wherever the rule has data to judge.
+    #[must_use]
+    pub fn data_queries(&self) -> Option<RuleDataQueries<'_>> {
+        let ExpressionFacts { first_selector, presence_query, .. } = &self.facts;
+        let selector = first_selector.as_deref().filter(|_| !self.facts.tests_absence)?;
+        Some(RuleDataQueries { selector, presence: presence_query.as_deref()? })
     }
 
     /// Returns the rule as it was written, as JSON.
@@ -283,7 +305,13 @@ impl RuleDefinition {
         if self.hysteresis.is_some() {
             return Err(end.problem("`ends_when` and `ends_at` are mutually exclusive; keep one"));
         }
-        self.end = EndCondition::read(node, definitions)?.map(Box::new);
+        let mut condition = EndCondition::read(node, definitions)?;
+        if let Some(condition) = &mut condition {
+            let [start, end] =
+                [&self.expression, &condition.query].map(|it| parse_expression(it, end));
+            condition.misfit = find_misfit(&start?, &end?, &self.erased_label_names());
+        }
+        self.end = condition.map(Box::new);
 
         // Missing data is no sight of the end.
         if self.holding == AlertHolding::Off {

@@ -14,6 +14,8 @@ pub(crate) struct EndCondition {
     pub(crate) facts: ExpressionFacts,
     /// The alternatives of `query` that a brief gap in the data cannot make true.
     pub(crate) gap_proof_query: Option<String>,
+    /// Why its series can never fit an alert of its rule.
+    pub(super) misfit: Option<String>,
 }
 
 /// Other alerts, during which one of this rule does not begin.
@@ -41,7 +43,7 @@ impl EndCondition {
             let gap_proof_query = super::analysis::alternatives_without_short_range(&expr);
             strobe_promql::check_evaluable(expr)
                 .map_err(|why| node.problem(format!("in the expression, {why}")))?;
-            Ok(Self { query, facts, gap_proof_query })
+            Ok(Self { query, facts, gap_proof_query, misfit: None })
         })
     }
 }
@@ -97,6 +99,8 @@ pub(super) fn has_episode_keys(rule: &YamlNode, group: &YamlNode) -> bool {
 }
 
 pub(super) const END_KEY: &str = "ends_when";
+/// A series of `ends_when` with this label ends an alert although its fault was not seen to end, and says why.
+pub(crate) const END_REASON_LABEL: &str = "strobe_resolution";
 pub(super) const DEFERRAL_KEY: &str = "defers_to";
 pub(super) const SHARE_KEY: &str = "for_share";
 pub(super) const EPISODE_KEYS: [&str; 5] =

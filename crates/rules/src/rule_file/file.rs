@@ -219,6 +219,7 @@ impl FileReader {
             }
 
             rule.language_warning.inspect(|warning| self.warn(node, warning));
+            rule.impossible_end_reason().inspect(|reason| self.warn(node, reason));
 
             // Aliases and a group's labels make the rules larger than their file.
             let texts = rule.labels.0.iter().chain(&rule.annotations.0);

@@ -3,6 +3,7 @@
 mod analysis;
 mod definition;
 mod dependencies;
+mod end_labels;
 mod episode;
 mod expected_absence;
 mod file;
@@ -16,9 +17,9 @@ mod shared_definitions;
 mod tests;
 
 pub(crate) use analysis::{ALERTS, ChartSubject, ExpressionFacts, MissingSeriesEffects};
-pub use definition::{RuleDefinition, RuleKind};
+pub use definition::{RuleDataQueries, RuleDefinition, RuleKind};
 pub use dependencies::{check_together, recording_cycles};
-pub(crate) use episode::AlertDeferral;
+pub(crate) use episode::{AlertDeferral, END_REASON_LABEL};
 pub(crate) use expected_absence::{NOT_ALWAYS_ON_KEY, host_names};
 pub use file::{DEFAULT_INTERVAL_MS, FILE_BYTES_MAX, RuleFile, RuleFileError, RuleGroup};
 pub use form::form_to_yaml;

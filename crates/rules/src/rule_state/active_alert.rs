@@ -35,6 +35,8 @@ pub struct ActiveAlert {
     pub(super) has_new_rule: bool,
     /// Whether its rule would give it more labels by now than it began with.
     pub(super) has_kept_labels: bool,
+    /// Since when the result has its series twice, with its host's former labels and with new ones.
+    pub(super) doubled_since_ms: Option<i64>,
 }
 
 /// Why it is unknown whether an alert holds.

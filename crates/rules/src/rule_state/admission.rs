@@ -1,6 +1,7 @@
 //! Decides which series of a result make new alerts. One may continue an older alert, or defer to another rule's.
 
 use super::active_alert::ActiveAlert;
+use super::relabelled_hosts::continue_alerts;
 use super::round::EvaluationRound;
 use super::subset_index::SubsetIndex;
 use crate::labels::{LabelFingerprint, LabelSet};
@@ -15,6 +16,7 @@ pub(super) fn admit(
     alerts: &mut BTreeMap<LabelFingerprint, ActiveAlert>,
     round: &mut EvaluationRound<'_>,
 ) {
+    continue_alerts(rule, before, alerts, round);
     if !round.follows_prometheus(rule) {
         keep_identities(before, alerts, round);
     }

@@ -47,11 +47,20 @@ fn an_end_without_a_comparison_is_awaited_while_the_start_has_data() {
     story.step(9_001, "x: a=1; repaired: a=1", "a resolved");
 }
 
+/// A counter of successes exists only after the first one.
+#[test]
+fn an_end_whose_series_does_not_exist_yet_is_awaited() {
+    let mut story = AlertStory::firing("ends_when: y < 5");
+    story.step(1, "up: a=1; x: a=1; y: b=7", "");
+    story.step(9_000, "up: a=1; x: a=1", "");
+    story.step(9_001, "y < 5: a=1", "a resolved");
+}
+
 #[test]
 fn missing_data_is_not_the_end_but_still_has_its_limit() {
     for (script, reason) in [
         ("up: a=1", "its series has disappeared"),
-        ("up: a=1; x: a=1", "`ends_when` has no series with its labels"),
+        ("up: a=1; x: a=1; y: a+=7", "`ends_when` has no series with its labels"),
     ] {
         let mut story = AlertStory::prometheus("expr: x > 9, ends_when: y < 5");
         story.step(0, "x > 9: a=10", "a fires");

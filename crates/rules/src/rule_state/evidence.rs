@@ -256,6 +256,11 @@ impl<'a> EvidenceGatherer<'a> {
         self.end.error()
     }
 
+    /// Returns the reason that `ends_when` has given for the end of an alert.
+    pub(super) fn end_reason(&self, alert: &ActiveAlert) -> Option<String> {
+        self.end.reason_for(alert).map(str::to_owned)
+    }
+
     fn judge_data(
         &mut self,
         alert: &ActiveAlert,
@@ -413,8 +418,10 @@ impl<'a> EvidenceGatherer<'a> {
         };
         let (present, series) = (self.ask(query, round)?, alert.series.without_name());
         if present.contains(&series) {
+            // The series of the end may not exist yet, as a counter of successes before the first one.
             if rule.end.is_some() {
-                return Ok(no_end());
+                let is_misfit = self.end.is_misfit(alert);
+                return Ok(if is_misfit { no_end() } else { AbsenceVerdict::Persists });
             }
             // Data that was missing may have arrived only after the rule's own query.
             let was_missing =

@@ -36,6 +36,7 @@ mod partial_data_tests;
 mod partial_reason;
 mod partial_recordings;
 mod recording;
+mod relabelled_hosts;
 mod restore;
 #[cfg(test)]
 mod restore_tests;

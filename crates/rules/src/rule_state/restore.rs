@@ -4,9 +4,9 @@
 use super::active_alert::{ALERTS_FOR_STATE, ActiveAlert, AlertProvenance, DoubtCause};
 use super::group::RuleGroupState;
 use super::partial_recordings::RecordingDoubt;
-use super::rule::{RESOLUTION, RuleState, stale_marker};
+use super::rule::{RuleState, stale_marker};
 use super::source::{RecordedSample, RuleDataSource, RuleSettings};
-use crate::alert::ReportedAlert;
+use crate::alert::{RESOLUTION, ReportedAlert};
 use crate::alert_timer::{AlertTimer, PendingBreaks, SavedTimers};
 use crate::default_rules::DEFAULT_RULES_NAME;
 use crate::labels::{ALERT_NAME, LabelFingerprint};

@@ -103,7 +103,7 @@ impl LivenessTable {
     }
 
     /// Returns the `up` series of an instance that have a say about `series`.
-    fn listed(
+    pub(super) fn listed(
         &self,
         instance: &str,
         series: &SeriesLabels,

@@ -9,6 +9,7 @@ use super::late_samples::LossyFailure;
 use super::partial_recordings::{PartialInput, RecordingDoubt};
 use super::round::EvaluationRound;
 use super::source::RecordedSample;
+use crate::alert::RESOLUTION;
 use crate::alert_timer::PendingBreaks;
 use crate::default_rules::is_heartbeat;
 use crate::labels::{ALERT_NAME, LabelFingerprint, LabelSet};
@@ -273,11 +274,10 @@ impl RuleState {
                 continue;
             }
             // Without this note, the reader would take the end of the alert for a recovery.
-            if let Some(doubt) = alert.doubt.take() {
-                alert.annotations.set(
-                    RESOLUTION,
-                    &format!("Resolved without evidence of recovery: {}.", doubt.reason),
-                );
+            let doubt = alert.doubt.take().map(|doubt| doubt.reason);
+            if let Some(reason) = evidence.end_reason(&alert).or(doubt) {
+                let note = format!("Resolved without evidence of recovery: {reason}.");
+                alert.annotations.set(RESOLUTION, &note);
             }
             if let Some(mut report) = alert.report(rule, round.settings) {
                 report.ends_ms = Some(now_ms);
@@ -498,8 +498,6 @@ pub(super) fn same_labels(labels: &SeriesLabels) -> String {
     format!("two result series have the same labels {labels}; keep a label that distinguishes them")
 }
 
-/// The annotation that says why an alert has ended, if not because its condition has.
-pub(super) const RESOLUTION: &str = "resolution";
 const ALERTS_PER_RULE_MAX: usize = 50_000;
 /// How often `ALERTS` is written while no alert changes its state.
 const REWRITE_MS: i64 = 10_000;

@@ -41,6 +41,11 @@ pub trait RuleDataSource {
         false
     }
 
+    /// Returns whether an agent reports under this name, whose labels an operator may change.
+    fn has_agent(&mut self, _instance: &str) -> bool {
+        false
+    }
+
     /// Returns whether some rule has an alert about the loss of this host.
     fn is_loss_reported(&mut self, _instance: &str) -> bool {
         true

@@ -1,5 +1,6 @@
 //! Finds the entries whose labels a series has all of, without comparing them in pairs.
 
+use super::round::labels_agree;
 use std::collections::{BTreeMap, HashMap};
 use strobe_promql::SeriesLabels;
 
@@ -11,6 +12,13 @@ pub(super) struct SubsetIndex<T> {
 impl<T> SubsetIndex<T> {
     pub(super) fn is_empty(&self) -> bool {
         self.by_names.is_empty()
+    }
+
+    /// Returns whether an entry agrees with `labels` wherever both have a value, but has further labels.
+    pub(super) fn has_extension_of(&self, labels: &SeriesLabels) -> bool {
+        let is_longer = |names: &[String]| names.iter().any(|name| labels.value(name).is_empty());
+        let longer = self.by_names.iter().filter(|(names, _)| is_longer(names));
+        longer.flat_map(|(_, entries)| entries.keys()).any(|entry| labels_agree(entry, labels))
     }
 
     pub(super) fn subsets_of(&self, labels: &SeriesLabels) -> impl Iterator<Item = &T> {

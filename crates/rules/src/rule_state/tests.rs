@@ -11,7 +11,7 @@ use expect_test::expect;
 use strobe_promql::SeriesLabels;
 
 /// Answers from a script such as `x > 9: a=10 b=12; up: a=1`, in which `a` and `b` are instances. The words
-/// `late`, `misses`, `fails`, `partial`, `full`, `retired`, `untold` and `silenced` describe the circumstances. `a+` has a further label.
+/// `late`, `misses`, `fails`, `partial`, `full`, `retired`, `untold`, `agent` and `silenced` describe the circumstances. `a+` has a further label.
 /// An answer after `once` is given only to the first query.
 #[derive(Default)]
 pub(super) struct ScriptedSource {
@@ -89,6 +89,10 @@ impl RuleDataSource for ScriptedSource {
 
     fn is_retired(&mut self, _: &str) -> bool {
         self.script.contains("retired")
+    }
+
+    fn has_agent(&mut self, _: &str) -> bool {
+        self.script.contains("agent")
     }
 
     fn is_loss_reported(&mut self, _: &str) -> bool {
@@ -501,4 +505,42 @@ fn the_heartbeat_stops_whenever_its_sample_is_not_read_back() {
         story.set_outage(60, 0);
         story.step(60, script, "a resolved");
     }
+}
+
+#[test]
+fn a_firing_alert_keeps_its_labels_when_those_of_its_host_change() {
+    for (old, new) in [("a", "a+"), ("a+", "a")] {
+        let mut story = AlertStory::prometheus("expr: x > 9");
+        story.step(0, &format!("x > 9: {old}=10"), "a fires");
+        let labels = story.state.firing()[0].labels.clone();
+
+        story.step(1, &format!("agent; x > 9: {new}=10; up: {new}=1"), "");
+        story.step(2, &format!("x > 9: {new}=11"), "a fires");
+        assert_eq!(story.state.firing()[0].labels, labels);
+        story.step(3, "", "a resolved");
+    }
+
+    // The label is not the host's, or the series is a scraped one.
+    for script in ["agent; x > 9: a+=10; up: a=1", "x > 9: a+=10; up: a+=1"] {
+        let mut story = AlertStory::prometheus("expr: x > 9");
+        story.step(0, "x > 9: a=10", "a fires");
+        story.step(1, script, "a fires, a resolved");
+    }
+}
+
+/// The broker that the host has left still answers with its former labels.
+#[test]
+fn a_relabelled_host_that_is_in_the_result_twice_has_one_alert() {
+    let twice = "agent; x > 9: a=10 a+=10; up: a=1 a+=1";
+    let mut story = AlertStory::prometheus("expr: x > 9");
+    story.step(0, "x > 9: a=10", "a fires");
+    story.step(1, twice, "");
+    story.step(9, twice, "");
+    story.step(11, "agent; x > 9: a+=10; up: a+=1", "");
+    assert_eq!(story.state.firing().len(), 1);
+
+    // These are two hosts of one name.
+    story.step(20, twice, "");
+    story.step(51, twice, "a fires");
+    assert_eq!(story.state.firing().len(), 2);
 }

@@ -30,6 +30,11 @@ pub struct StoreConfig {
 }
 
 impl StoreConfig {
+    /// Returns the longest retention of any level.
+    pub(crate) fn age_max_ms(&self) -> i64 {
+        self.raw_retention_ms.max(self.minute_retention_ms).max(self.hour_retention_ms)
+    }
+
     /// The store of a default installation in `dir`: 7 days raw, 90 days of minutes, 2 years of hours.
     #[must_use]
     pub fn at(dir: PathBuf) -> Self {

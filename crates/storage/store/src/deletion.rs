@@ -13,10 +13,12 @@
 use crate::compact::level::step_end;
 use crate::directory::SEGMENTS_DIR;
 use crate::error::io_error;
+use crate::label_history::LabelPeriod;
 use crate::names::NameRef;
 use crate::read::matching::CompiledMatcher;
 use crate::segment::{OpenSegment, Segment};
 use crate::state::StoreState;
+use crate::write::head::SeriesSource;
 use crate::{LabelMatcher, SelectedPart, Store, StoreError, TimeRange};
 use serde::{Deserialize, Serialize};
 use std::io::{self, ErrorKind};
@@ -25,7 +27,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use strobe_journal::disk;
 use strobe_wire::at_rest;
-use strobe_wire::schema::{Labels, Schema};
+use strobe_wire::schema::Schema;
 
 /// A request to delete samples.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -69,7 +71,13 @@ struct DeletionEntry {
 
 /// The deleted ranges of one series.
 #[derive(Debug, Default)]
-pub(crate) struct DeletedTimes(Vec<TimeRange>);
+pub(crate) struct DeletedTimes(Vec<DeletedRange>);
+
+#[derive(Clone, Copy, Debug)]
+struct DeletedRange {
+    range: TimeRange,
+    purged_through: Option<u64>,
+}
 
 impl Store {
     /// Replaces the list of deletions.
@@ -219,20 +227,15 @@ impl DeletionList {
     pub(crate) fn ranges_left(
         &self,
         name: NameRef<'_>,
-        source: &Labels,
+        periods: &[LabelPeriod],
         range: TimeRange,
     ) -> Option<Vec<TimeRange>> {
-        let mut selecting = self
-            .entries
-            .iter()
-            .chain(&self.ended)
-            .filter(|entry| entry.selects(name, source))
-            .peekable();
+        let entries = self.entries.iter().chain(&self.ended);
+        let mut selecting = entries.flat_map(|entry| entry.ranges(name, periods)).peekable();
         selecting.peek()?;
 
         let mut left = vec![range];
-        for deleted in
-            selecting.map(|entry| entry.request.range).filter(|deleted| !deleted.is_empty())
+        for deleted in selecting.map(|deleted| deleted.range).filter(|deleted| !deleted.is_empty())
         {
             let before = TimeRange::new(i64::MIN, deleted.start_ms.saturating_sub(1));
             let after = TimeRange::new(deleted.end_ms.saturating_add(1), i64::MAX);
@@ -266,27 +269,34 @@ impl DeletionList {
                 let Some(schema) = shared.schema_of(&source, blocks[0].schema) else { return true };
                 let span =
                     TimeRange::spanning(blocks.iter().flat_map(|it| [it.first_ms, it.last_ms]));
-                let labels = Arc::clone(&source.read().labels);
-                self.of_columns(&schema, &labels).iter().any(|it| it.overlaps(span, step_ms.into()))
+                self.of_columns(&schema, &source).iter().any(|it| it.overlaps(span, step_ms.into()))
             })
     }
 
-    pub(crate) fn of_columns(&self, schema: &Schema, source: &Labels) -> Vec<DeletedTimes> {
+    pub(crate) fn of_columns(&self, schema: &Schema, source: &SeriesSource) -> Vec<DeletedTimes> {
+        let periods = source.read().label_periods();
         schema
             .columns
             .iter()
-            .map(|column| self.of_name(NameRef::Plain(&column.name, &column.labels), source))
+            .map(|column| self.of_name(NameRef::Plain(&column.name, &column.labels), &periods))
             .collect()
     }
 
     pub(crate) fn of_series(&self, part: &SelectedPart, series: usize) -> DeletedTimes {
         part.column(series)
-            .map_or_else(DeletedTimes::default, |name| self.of_name(name, &part.source_labels))
+            .map_or_else(DeletedTimes::default, |name| self.of_source(name, &part.source))
     }
 
-    fn of_name(&self, name: NameRef<'_>, source: &Labels) -> DeletedTimes {
-        let matching = self.entries.iter().filter(|entry| entry.selects(name, source));
-        DeletedTimes(matching.map(|entry| entry.request.range).collect())
+    pub(crate) fn of_source(&self, name: NameRef<'_>, source: &SeriesSource) -> DeletedTimes {
+        if self.entries.is_empty() {
+            return DeletedTimes::default();
+        }
+        self.of_name(name, &source.read().label_periods())
+    }
+
+    fn of_name(&self, name: NameRef<'_>, periods: &[LabelPeriod]) -> DeletedTimes {
+        let ranges = self.entries.iter().flat_map(|entry| entry.ranges(name, periods));
+        DeletedTimes(ranges.filter(|deleted| !deleted.range.is_empty()).collect())
     }
 }
 
@@ -298,10 +308,20 @@ impl DeletionEntry {
         Ok(Self { request, purged_through, selectors })
     }
 
-    fn selects(&self, name: NameRef<'_>, source: &Labels) -> bool {
-        self.selectors
-            .iter()
-            .any(|matchers| matchers.iter().all(|matcher| matcher.matches_series(name, source)))
+    /// Returns its share of each period in which it selects a series. That may be empty.
+    fn ranges(
+        &self,
+        name: NameRef<'_>,
+        periods: &[LabelPeriod],
+    ) -> impl Iterator<Item = DeletedRange> {
+        let selected = periods.iter().filter(move |period| {
+            let holds = |matcher: &CompiledMatcher| matcher.matches_series(name, &period.labels);
+            self.selectors.iter().any(|matchers| matchers.iter().all(holds))
+        });
+        selected.map(|period| DeletedRange {
+            range: self.request.range.clipped(period.range),
+            purged_through: self.purged_through,
+        })
     }
 
     fn concerns(&self, segment: &Segment) -> bool {
@@ -316,17 +336,38 @@ impl DeletedTimes {
         self.0.is_empty()
     }
 
-    /// Returns whether the sample or rollup row of this time is deleted. Raw samples have step 0.
+    /// Leaves out the deletions of which segments up to this number have nothing.
+    pub(crate) fn skip_purged(&mut self, segment_number: u64) {
+        self.0.retain(|deleted| deleted.purged_through < Some(segment_number));
+    }
+
+    pub(crate) fn covers(&self, span: TimeRange) -> bool {
+        self.0.iter().any(|deleted| deleted.range.covers(span))
+    }
+
+    /// Returns whether a query has to skip a rollup row. One that is only partly deleted is right after the purge.
+    pub(crate) fn hides_row(&self, time_ms: i64, step_ms: i64, trusts_edges: bool) -> bool {
+        self.0.iter().any(|deleted| {
+            let end_ms = step_end(time_ms, step_ms);
+            let row = TimeRange::new(end_ms - step_ms + 1, end_ms);
+            match trusts_edges && deleted.purged_through.is_some() {
+                true => deleted.range.covers(row),
+                false => deleted.range.meets(row),
+            }
+        })
+    }
+
+    /// Returns whether the sample of this time, or any part of its rollup row, is deleted. Raw samples have step 0.
     pub(crate) fn contains(&self, time_ms: i64, step_ms: i64) -> bool {
         self.overlaps(TimeRange::new(time_ms, time_ms), step_ms)
     }
 
     pub(crate) fn overlaps(&self, span: TimeRange, step_ms: i64) -> bool {
-        self.0.iter().any(|deleted| touches(*deleted, span, step_ms))
+        self.0.iter().any(|deleted| touches(deleted.range, span, step_ms))
     }
 }
 
-/// A rollup row cannot be split, so it goes if any of its step is deleted.
+/// Returns whether any part of these rows' steps is deleted.
 fn touches(deleted: TimeRange, rows: TimeRange, step_ms: i64) -> bool {
     match step_ms {
         0 => deleted.overlaps(rows.start_ms, rows.end_ms),

@@ -56,7 +56,7 @@ pub(crate) fn split_remote(labels: &Labels) -> Option<RemoteIdentity> {
 
 /// Returns the labels of all of a host's series. `job` and `instance` override entries of `labels`.
 pub(crate) fn host_labels(job: &str, instance: &str, labels: &[(String, String)]) -> Labels {
-    let own = |name: &str| name != "job" && name != "instance";
+    let own = |name: &str| !["job", INSTANCE, HISTORY_LABEL].contains(&name);
     let mut pairs: Vec<(String, String)> =
         labels.iter().filter(|(name, _)| own(name)).cloned().collect();
 
@@ -86,3 +86,5 @@ pub fn remote_id(labels: &Labels) -> u128 {
 
 pub(crate) const METRIC_NAME: &str = "__name__";
 pub(crate) const INSTANCE: &str = "instance";
+/// Where a source's labels are stored, this one has its [history](crate::label_history).
+pub(crate) const HISTORY_LABEL: &str = "__former__";

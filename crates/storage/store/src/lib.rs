@@ -40,6 +40,7 @@ mod deletion;
 mod directory;
 mod error;
 mod expiry_limit;
+mod label_history;
 mod labels;
 mod names;
 mod note;
@@ -63,6 +64,7 @@ mod write;
 pub mod fuzz;
 
 pub use change_log::ChangeMark;
+pub use compact::course::CounterCourse;
 pub use compact::limit_changes::RemovalEstimate;
 pub use compact::spare::RawHistory;
 pub use compact::worker::MaintenanceWorker;

@@ -90,6 +90,7 @@ impl OpenedStore {
             wal_last_ms,
             has_pending_copies: false,
             listed_file: 0,
+            committed_ms: now_ms,
             helpers: HelperThreads::default(),
         };
         count_plain_wal(&writer);

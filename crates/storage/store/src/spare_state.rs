@@ -11,6 +11,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 #[derive(Debug, Default)]
 pub(crate) struct SpareState {
     pub(crate) is_standalone: AtomicBool,
+    /// Whether a broker of version 0.1.3 may read its rollups.
+    pub(crate) has_older_peers: AtomicBool,
     /// What another disk that has a copy of the store lacks, until the next retention pass has made that room.
     pub(crate) copy_shortfall_bytes: AtomicU64,
     /// Whether raw files that should go are waiting for their minutes.

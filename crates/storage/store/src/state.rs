@@ -24,7 +24,7 @@ use crate::wal::series_records::SeriesNumbering;
 use crate::write::head::SeriesSource;
 use crate::write::idle_directory::IdleDirectory;
 use crate::write::name_sizes::MemoryShares;
-use crate::write::revision::{MetricWrites, Revision};
+use crate::write::revision::MetricWrites;
 use crate::write::spill::SpillFile;
 use crate::{StoreConfig, StoreCounts, StoreError, TimeRange};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -45,6 +45,8 @@ pub(crate) struct StoreState {
     /// The sources by `instance`, so that a query for one of a thousand hosts looks only at that one.
     /// Sources without the label are under the empty string.
     pub(crate) instances: RwLock<HashMap<String, Vec<Arc<SeriesSource>>>>,
+    /// From when the present labels hold, for the sources that have had others.
+    pub(crate) relabelled_ms: Mutex<BTreeMap<u128, i64>>,
     /// Raw and rollup segments, sorted by first time. A reader takes a snapshot by cloning the `Arc`.
     pub(crate) segments: RwLock<Arc<Vec<Arc<Segment>>>>,
     /// The segments that another broker has adopted. It changes under the lock of `segments`.
@@ -150,6 +152,7 @@ impl StoreState {
             directory: Arc::default(),
             config: RwLock::new(Arc::new(config)),
             sources: RwLock::default(),
+            relabelled_ms: Mutex::default(),
             instances: RwLock::default(),
             guest_entries: AtomicU64::new(0),
             segments: RwLock::default(),
@@ -246,7 +249,7 @@ impl StoreState {
 
     /// Replaces a source's labels, and moves it in the index of instances.
     pub(crate) fn set_labels(&self, source: &Arc<SeriesSource>, labels: Labels) {
-        let before = Arc::clone(&source.read().labels);
+        let before = source.read().stored_labels();
         if *before == labels {
             return;
         }
@@ -255,11 +258,13 @@ impl StoreState {
         self.index_source(&labels, source);
         let instance = labels.value(INSTANCE).unwrap_or_default().to_owned();
         let mut state = source.write();
-        state.filter.add_source_labels(&labels);
-        (state.labels, state.layout) = (Arc::new(labels), Revision::next());
+        state.set_stored_labels(labels);
         state.idle.list_again();
+        if let Some(history) = &state.history {
+            lock(&self.relabelled_ms).insert(source.id, history.changed_ms());
+        }
 
-        // A host takes its history along to its new labels.
+        // A host takes its samples along to a new name, and to the team of its new labels.
         if !state.is_empty() {
             self.changes.note_all();
         }

@@ -40,6 +40,22 @@ export const JOB_ROWS = [
     },
   },
   {
+    name: "job-fails-once",
+    setups: ["strobe-1"],
+    minutes: 4,
+    async run({ brokers: [broker] }, step) {
+      const backup = await addJob(broker, "backup", "--every=1d");
+      const failAndSucceed = async () => {
+        await backup.report(3);
+        await backup.report();
+      };
+      await step("a job exits with 3, and its next run succeeds at once", failAndSucceed, {
+        expect: [{ ...firing("CheckFailing", JOB_FAILING_S, backup.labels), says: ["exit code 3"] }],
+      });
+      await step("no other run fails", () => {}, { expect: [resolved("CheckFailing", 270, backup.labels)] });
+    },
+  },
+  {
     name: "job-cannot-report",
     setups: ["strobe-1"],
     minutes: 5,

@@ -1,6 +1,7 @@
 // A file system of a monitored host fails, or is not mounted as fstab says.
 
 import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
+import { statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { Fstab, LoopDisk } from "../support/disks.mjs";
 import { python } from "../support/system.mjs";
@@ -8,6 +9,7 @@ import { firing, resolved } from "../support/timeline.mjs";
 
 const WEB_1 = { instance: "web-1" };
 const MINUTE_S = 60;
+const FUSE_SUPER_MAGIC = 0x65735546;
 const labelsOf = ({ path }) => ({ ...WEB_1, mountpoint: path });
 
 /** @type {import("../table.mjs").Row[]} */
@@ -22,13 +24,31 @@ export const MOUNT_ROWS = [
       const share = await mountFuse(installation, "share");
       await mountFuse(installation, "neighbour");
 
-      // The rule requires that the mount worked 10 minutes earlier.
+      // A brief error of the neighbour counts only if it worked 10 minutes earlier.
       await step("2 FUSE mounts are healthy", () => {}, { lastsS: 10 * MINUTE_S });
       await step("the server of one gets SIGSTOP", () => share.server.pause(), {
         expect: [firing("MountUnresponsive", 7 * MINUTE_S, labelsOf(share))],
         lastsS: 8 * MINUTE_S,
       });
       await step("it continues", () => share.server.resume(), {
+        expect: [resolved("MountUnresponsive", 300, labelsOf(share))],
+      });
+    },
+  },
+  {
+    name: "mount-hangs-at-start",
+    setups: ["strobe-1"],
+    minutes: 8,
+    strict: ["MountUnresponsive"],
+    async run(installation, step) {
+      const share = await startFuse(installation, "share");
+      await startFuse(installation, "neighbour");
+      share.server.pause();
+
+      await step("the agent starts while one of 2 FUSE mounts hangs", () => installation.startHost("web-1"), {
+        expect: [firing("MountUnresponsive", 7 * MINUTE_S, labelsOf(share))],
+      });
+      await step("its server continues", () => share.server.resume(), {
         expect: [resolved("MountUnresponsive", 300, labelsOf(share))],
       });
     },
@@ -130,10 +150,16 @@ export const MOUNT_ROWS = [
 
 /** Returns the mount's `path` and `server`, once the agent has found it healthy. */
 async function mountFuse(installation, name) {
+  const mount = await startFuse(installation, name);
+  await installation.untilStored(`node_filesystem_device_error{mountpoint="${mount.path}"} == 0`);
+  return mount;
+}
+
+async function startFuse(installation, name) {
   const path = join(installation.dir, name);
   mkdirSync(path);
   const server = installation.startDaemon(name, python("fuse-server.py", path));
-  await installation.untilStored(`node_filesystem_device_error{mountpoint="${path}"} == 0`);
+  await server.waitUntil(`${name} is mounted`, async () => (await statfs(path)).type === FUSE_SUPER_MAGIC);
   return { path, server };
 }
 

@@ -61,6 +61,20 @@ export const SERVICE_ROWS = [
     },
   },
   {
+    name: "site-fails-a-third",
+    setups: ["strobe-1"],
+    minutes: 16,
+    async run({ brokers: [broker] }, step) {
+      const shop = await startCheckedSite(broker, "shop");
+
+      // The eighth failure comes with the 24th check.
+      await step("the shop fails every third check", () => shop.failOneIn(3), {
+        expect: [firing("CheckFailing", 14 * MINUTE_S, shop.labels)],
+      });
+      await step("it goes on like that", () => {}, { lastsS: 2 * MINUTE_S });
+    },
+  },
+  {
     name: "host-lost-silenced",
     setups: ["strobe-1"],
     minutes: 5,
@@ -93,7 +107,10 @@ export const SERVICE_ROWS = [
         expect: alerts.map((labels) => firing("CheckFailing", CHECK_FAILING_S, labels)),
       });
       await step("one recovers, and the other's check is paused", () => Promise.all([shop.recover(), blog.pause()]), {
-        expect: alerts.map((labels) => resolved("CheckFailing", 270, labels)),
+        expect: [
+          { ...resolved("CheckFailing", 270, alerts[0]), resolution: /^$/ },
+          { ...resolved("CheckFailing", 270, alerts[1]), resolution: /paused/ },
+        ],
       });
     },
   },
@@ -170,6 +187,10 @@ async function startCheckedSite(broker, name, ...flags) {
     passOneIn(count) {
       let requests = 0;
       Object.defineProperty(site, "status", { get: () => (++requests % count === 0 ? 200 : 503), configurable: true });
+    },
+    failOneIn(count) {
+      let requests = 0;
+      Object.defineProperty(site, "status", { get: () => (++requests % count === 0 ? 503 : 200), configurable: true });
     },
     recover() {
       site.status = 200;

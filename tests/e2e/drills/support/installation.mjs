@@ -1,7 +1,7 @@
 // What a drill breaks: brokers, hosts and a scrape target, with the route from their alerts to the receiver.
 // Queries to the brokers only serve to set a drill up. Its verdict comes from the receiver alone.
 
-import { rmSync, writeFileSync } from "node:fs";
+import { chmodSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { programPath, until } from "../../../../viz/web/test/process-kit.mjs";
 import { values } from "../../prometheus3/support/client.mjs";
@@ -14,7 +14,7 @@ import { startNetwork } from "./network.mjs";
 import { QUEUE_RULES, QueueService } from "./queue.mjs";
 import { Receiver } from "./receiver.mjs";
 import { alertmanagerYml, startAlertmanager } from "./routing.mjs";
-import { system } from "./system.mjs";
+import { asUser, system } from "./system.mjs";
 
 /**
  * @typedef {object} Options
@@ -59,12 +59,16 @@ export class Installation {
     }
   }
 
-  /** Starts an agent, and returns it once its data arrives. It shares `clock` with a broker, if that is given. */
-  async startHost(name, { args = [], clock } = {}) {
+  /**
+   * Starts an agent, and returns it once its data arrives. It shares `clock` with a broker, if that is given.
+   * Without `user`, it runs as root.
+   */
+  async startHost(name, { args = [], clock, user } = {}) {
     const [broker] = this.brokers;
     const token = await broker.command("token", "create");
     const state = new MemoryDisk(join(this.dir, name)).path;
-    const command = [programPath("strobe-agent"), "--broker", broker.quic, "--token", token, "--dir", state];
+    const program = user ? this.#agentAs(user, state) : [programPath("strobe-agent")];
+    const command = [...program, "--broker", broker.quic, "--token", token, "--dir", state];
     const host = this.startDaemon(name, [...command, "--instance", name, ...args], clock?.env);
     await this.untilStored(`up{instance="${name}"} == 1`);
     return host;
@@ -88,6 +92,17 @@ export class Installation {
   untilStored(expression) {
     const [broker] = this.brokers;
     return broker.waitUntil(`${expression} is stored`, async () => (await values(broker, expression)).length > 0);
+  }
+
+  /** The build's directory may be closed to the user, so the program is mounted where it can be reached. */
+  #agentAs(user, state) {
+    const path = join(this.dir, "strobe-agent");
+    writeFileSync(path, "");
+    system("mount", "--bind", programPath("strobe-agent"), path);
+    system("chown", user, state);
+    chmodSync(state, 0o700);
+    chmodSync(this.dir, 0o755);
+    return asUser(user, path);
   }
 
   /** Returns the brokers' flags. */

@@ -8,6 +8,8 @@ export class Receiver {
   /** The HTTP status of its responses, or "hang" for none. Only a notification that gets 200 is delivered. */
   status = 200;
   undeliveredCount = 0;
+  /** Each alert that has started or resolved, with its entry of `strobe.causes`. @type {{ alert, cause }[]} */
+  deliveries = [];
 
   #host;
   #port;
@@ -45,7 +47,8 @@ export class Receiver {
     const changed = alerts.filter((alert) => this.#statusByAlert.get(keyOf(alert)) !== alert.status);
     for (const alert of changed) {
       this.#statusByAlert.set(keyOf(alert), alert.status);
-      this.#timeline.record(alert.status, alert.labels);
+      this.deliveries.push({ alert, cause: strobe?.causes?.[alert.fingerprint] });
+      this.#timeline.record(alert.status, alert.labels, alert.annotations);
     }
 
     // A group's notification lists its unchanged alerts too, and after a crash Strobe marks what it may have sent.

@@ -16,7 +16,16 @@ const MACHINE_ALERTS = new RegExp(
     "LinkLost|MountUnresponsive|FilesystemNotMounted|RunDirectoryFull|FileHandlesExhausted|HardwareNotWatched|Container.*)$",
 );
 
-/** @typedef {{ status: string, name: string, withinS: number, labels: Record<string, string> }} Expectation */
+/**
+ * @typedef {object} Expectation
+ * @property {string} status
+ * @property {string} name
+ * @property {number} withinS
+ * @property {Record<string, string>} labels
+ * @property {(string | RegExp)[]} [says] What its summary must contain.
+ * @property {RegExp} [resolution] What its annotation `resolution` must match.
+ * @property {string} [omits] What no label or annotation may contain.
+ */
 
 /** Expects one notification, at most `withinS` after the step's action. @returns {Expectation} */
 export const firing = (name, withinS, labels = {}) => ({ status: "firing", name, withinS, labels });
@@ -87,7 +96,7 @@ export class Timeline {
   }
 
   /** Judges an alert that was delivered. `status` is firing, resolved or repeated. */
-  record(status, { alertname: name, ...labels }) {
+  record(status, { alertname: name, ...labels }, annotations = {}) {
     if (name === "Heartbeat") {
       if (status !== "resolved") this.#heartbeatS = this.#nowS();
       return;
@@ -98,10 +107,13 @@ export class Timeline {
       expectation.name === name && Object.entries(expectation.labels).every(([key, value]) => labels[key] === value);
     const index = this.#pending.findIndex((expectation) => expectation.status === status && isAbout(expectation));
     if (index >= 0) {
-      const [{ withinS }] = this.#pending.splice(index, 1);
+      const [expectation] = this.#pending.splice(index, 1);
+      const { withinS } = expectation;
       const timing = `after ${Math.round(this.#elapsedS())} s of ${withinS}`;
       if (this.#elapsedS() > withinS) this.fail(`late: ${text} ${timing}`);
       else this.#print(`  ${text} ${timing}`);
+      if (expectation.says) this.#checkMessage(expectation, labels, annotations);
+      if (expectation.resolution) this.#checkResolution(expectation, annotations);
     } else if (this.#allowed.includes(name)) {
       this.#print(`  ${text} (allowed)`);
     } else if (this.#mayBeAboutMachine(name) && !this.#expected.some(isAbout)) {
@@ -114,6 +126,22 @@ export class Timeline {
   fail(problem) {
     this.hasFailed = true;
     this.#print(`  PROBLEM ${problem}`);
+  }
+
+  #checkMessage({ says, omits }, labels, annotations) {
+    const { summary = "" } = annotations;
+    this.#print(`    "${summary}"`);
+
+    for (const part of says) {
+      const isSaid = part instanceof RegExp ? part.test(summary) : summary.includes(part);
+      if (!isSaid) this.fail(`the summary lacks "${part}": ${summary}`);
+    }
+    if (omits && JSON.stringify([labels, annotations]).includes(omits)) this.fail(`the alert reveals "${omits}"`);
+  }
+
+  #checkResolution(expectation, { resolution = "" }) {
+    if (expectation.resolution.test(resolution)) this.#print(`    "${resolution}"`);
+    else this.fail(`the resolution lacks ${expectation.resolution}: "${resolution}"`);
   }
 
   #mayBeAboutMachine(name) {

@@ -87,7 +87,7 @@ impl TestStrobe {
         Self::form_cluster([self, second, third])
     }
 
-    fn form_cluster(all: [Self; 3]) -> [Self; 3] {
+    pub(crate) fn form_cluster(all: [Self; 3]) -> [Self; 3] {
         let [first, others @ ..] = &all;
 
         first.command(&["cluster", "init", "--address", &first.quic]).expect("a cluster of one");

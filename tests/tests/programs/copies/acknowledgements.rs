@@ -2,6 +2,7 @@
 
 use super::site::{Acknowledged, CopySite};
 use crate::access::client::{HttpClient, encode_form, now_ms};
+use crate::support::redis::Server;
 use crate::support::{Broker, Cluster};
 use nix::sys::signal::Signal;
 use serde_json::json;
@@ -34,6 +35,43 @@ fn a_disk_that_is_lost_right_after_an_acknowledgement_costs_nothing() {
         site.warnings(stays) == ["", ""]
     });
     site.assert_has(stays, &sent);
+}
+
+/// Redis gets samples only when they are sealed, and logs only with `wal+redis`.
+#[test]
+fn with_redis_logs_and_new_samples_keep_their_second_disk() {
+    let mut site = CopySite::start("two-disks-redis", ["rack=a", "rack=b", "rack=c"]);
+    await_two_disks(&site, 0);
+    let redis = Server::start();
+    site.command(0, &format!("cluster share {} --import", redis.url()));
+    wait("all use Redis", || {
+        let overview = site.cluster.get(0, "/api/strobe/v1/cluster", "");
+        (0..3).all(|member| overview["members"][member]["vitals"]["redis"]["connected"] == true)
+    });
+    strobe_tests::pause(3_000);
+    await_two_disks(&site, 0);
+    let id = site.id(2);
+
+    let mut sent = Acknowledged::new();
+    sent.send_to_each(&site.http);
+    let lines = json!({"team": "a"});
+    assert_eq!(HttpClient::new(&site.http[2]).store_here(&lines, now_ms(), &["a"; 7]).status, 200);
+    site.cluster.lose(2);
+
+    let query = encode_form(&[("query", r#"sum(count_over_time({team="a"}[1h]))"#)]);
+    let await_lines = |site: &CopySite| {
+        HttpClient::new(&site.http[0]).wait_for(&format!("/loki/api/v1/query?{query}"), |answer| {
+            answer["data"]["result"][0]["value"][1] == "7"
+        });
+    };
+    await_lines(&site);
+    assert!(site.warnings(0)[0].contains("is missing"), "{:?}", site.warnings(0));
+
+    site.remove(0, &id);
+    site.await_copies(0, 2);
+    assert!(site.warnings(0)[0].contains("may have been lost"), "{:?}", site.warnings(0));
+    await_lines(&site);
+    sent.assert_at(&site.http[0]);
 }
 
 /// Documents without an `_id` have nothing by which the store would recognise them.

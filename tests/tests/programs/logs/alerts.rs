@@ -257,7 +257,7 @@ fn the_next_leader_keeps_an_alert_whose_lines_have_gone_with_the_last() {
 }
 
 /// Saves a rule as the form does, and returns its file.
-fn save_rule(http: &HttpClient, rule: &Value) -> Value {
+pub(super) fn save_rule(http: &HttpClient, rule: &Value) -> Value {
     let compiled =
         until_available(|| http.post_json("rules/compile", &json!({ "rule": rule }))).json();
     let file = json!({ "name": compiled["file"], "yaml": compiled["yaml"] });
@@ -270,13 +270,13 @@ fn save_rule(http: &HttpClient, rule: &Value) -> Value {
     compiled["yaml"].clone()
 }
 
-fn push(http: &HttpClient, stream: &Value, age_ms: i64, line: &str) {
+pub(super) fn push(http: &HttpClient, stream: &Value, age_ms: i64, line: &str) {
     let values = [[((now_ms() - age_ms) * 1_000_000).to_string(), line.to_owned()]];
     let body = json!({ "streams": [{ "stream": stream, "values": values }] });
     until_available(|| http.post_json("/loki/api/v1/push", &body));
 }
 
-fn route_to(server: &Server, receiver: &WebhookReceiver, group_wait: Option<&str>) {
+pub(super) fn route_to(server: &Server, receiver: &WebhookReceiver, group_wait: Option<&str>) {
     let mut route = json!({ "receiver": "hook", "group_by": ["..."] });
     if let Some(wait) = group_wait {
         route["group_wait"] = wait.into();

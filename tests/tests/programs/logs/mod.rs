@@ -9,6 +9,7 @@ mod python;
 
 mod alerts;
 mod archive;
+mod causes;
 mod delivery;
 mod deployment;
 mod drain;

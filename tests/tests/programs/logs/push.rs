@@ -80,8 +80,7 @@ fn a_retention_rule_and_a_demoted_label_show_in_results() {
 
     assert_eq!(server.lines(EVERYTHING), ["long", "other", "third"]);
     assert_eq!(server.lines(&format!(r#"{EVERYTHING} | app="third""#)), ["third"]);
-    let answer = server.loki("query_range", &range_query(r#"{app="third"}"#, 0));
-    assert!(answer["warnings"].to_string().contains("structured metadata"), "{answer}");
+    assert_eq!(server.lines(r#"{app="third"}"#), ["third"]);
 }
 
 #[test]

@@ -62,7 +62,7 @@ This page lists metrics by their source: the [broker](#broker), [viz](#viz), the
 [collectors](#collectors). The tables omit `job`, `instance` and the host's own labels.
 ";
 
-const SECTIONS: [(&str, &str); 6] = [
+const SECTIONS: [(&str, &str); 7] = [
     (
         BROKER,
         "These are served at `/metrics` on the dashboard's port. Strobe does not store them unless you scrape that URL.\n\
@@ -82,6 +82,10 @@ const SECTIONS: [(&str, &str); 6] = [
     (
         "Other inputs",
         "These describe the [other inputs](collectors.md#other-inputs). The series that an input receives keep their own names.",
+    ),
+    (
+        "Services",
+        "The agent reports these for the [services](../metrics/services.md) of its host, beside those of the databases' exporters.",
     ),
 ];
 

@@ -126,6 +126,7 @@ fn add_site_and_job(strobe: &RunningStrobe) {
     let (_, printed, _) =
         run("strobe", &["checks", "--dir", dir, "add", "--every", "1d", "backup"]);
     let path = printed.split_once(&strobe.address).unwrap().1.lines().next().unwrap();
+    drop(http_get(&strobe.address, &format!("{path}/fail")));
     drop(http_get(&strobe.address, path));
 }
 

@@ -32,14 +32,18 @@ impl SteppedClock {
 
     /// Returns a `strobe` command that runs by this clock.
     pub(crate) fn strobe(&self) -> Command {
-        let library = LIBRARIES.iter().find(|path| Path::new(path).exists());
         let mut command = Command::new(crate::logs::harness::program_path("strobe"));
+        self.show_to(&mut command);
+        command
+    }
+
+    pub(crate) fn show_to(&self, command: &mut Command) {
+        let library = LIBRARIES.iter().find(|path| Path::new(path).exists());
         command
             .env_remove("STROBE_DIR")
             .env("LD_PRELOAD", library.expect("libfaketime is installed; run scripts/setup test"))
             .env("FAKETIME_TIMESTAMP_FILE", &self.file)
             .envs(SWITCHES.map(|name| (name, "1")));
-        command
     }
 }
 

@@ -224,6 +224,13 @@ impl Fleet {
         self.command(other, &["cluster", "remove", &id]);
         self.launch(at);
         self.join(at, other);
+
+        // The cluster cannot know that the lost broker did not go on alone. The model does.
+        wait("its copy is recovered", || {
+            let overview = self.brokers[other].request("GET", "/api/strobe/v1/cluster");
+            are_settled(&overview, self.brokers.len())
+        });
+        self.command(other, &["cluster", "copies", "--forget-losses"]);
     }
 
     /// Returns the last lines that each broker has logged.

@@ -145,9 +145,12 @@ impl Runner<'_> {
                 self.fleet.join(at, self.fleet.next(at));
             }
             Step::Replace => {
-                // Only sealed samples are promised to outlive the disk, and no lines.
+                // Without a partner, only sealed samples are promised to outlive the disk, and no lines.
                 self.delete(at, "kind=");
                 self.fleet.advance(11 * MINUTE_MS);
+                if self.plan.setup.brokers > 1 {
+                    self.write(at, 0);
+                }
                 self.fleet.rest();
                 self.retention_days = REDIS_RETENTION_DAYS;
                 self.expect_expiry(0);

@@ -1819,9 +1819,42 @@ export interface SeriesChange {
    */
   score: number;
   /**
+   * The best 10 of them.
+   */
+  similar: SimilarSeries[];
+  /**
    * Further series that changed less: of this metric, or those that appeared or vanished on this host.
    */
   similar_count: number;
+  values: (number | null)[];
+}
+export interface SimilarSeries {
+  /**
+   * The median before the range.
+   */
+  before: number | null;
+  /**
+   * The level in the part of the range that differs most.
+   */
+  during: number | null;
+  /**
+   * The hosts with such a change, including this one.
+   */
+  host_count: number;
+  is_rate: boolean;
+  kind: "rose" | "fell" | "appeared" | "vanished";
+  labels: {
+    [k: string]: string;
+  };
+  metric: string;
+  /**
+   * PromQL for the series, or LogQL for the lines.
+   */
+  query: string;
+  /**
+   * From 0 to 1.
+   */
+  score: number;
   values: (number | null)[];
 }
 /**
@@ -1835,6 +1868,10 @@ export interface ChannelList {
    * Always true: channels can be added beside an alertmanager.yml.
    */
   is_editable: boolean;
+  /**
+   * The first 20 of them.
+   */
+  unrouted: UnroutedAlert[];
   /**
    * How many alerts fire that the filter of no added channel accepts. It is 0 if an alertmanager.yml has channels.
    */
@@ -1883,6 +1920,15 @@ export interface ListedDelivery {
    * Whether a notification has arrived, and whether trying again can help.
    */
   status: "delivered" | "deferred" | "unanswered" | "rejected";
+}
+/**
+ * A firing alert that no channel is sent.
+ */
+export interface UnroutedAlert {
+  fingerprint: string;
+  labels: {
+    [k: string]: string;
+  };
 }
 /**
  * It holds secrets, and so has no `Debug`.
@@ -3153,6 +3199,10 @@ export interface RuleDraft {
  * A rule from the form, as the text of a rule file.
  */
 export interface CompiledRule {
+  /**
+   * A sentence for each rule of the file that cannot fire.
+   */
+  blind_rules: string[];
   chart_expression: string;
   expression: string;
   /**
@@ -3160,7 +3210,7 @@ export interface CompiledRule {
    */
   file: string;
   /**
-   * The one of `warnings` that says that the rule matches no series, if it does not.
+   * The one of `warnings` that says that the rule matches no series or reads no lines, if that is so.
    */
   missing_data: string | null;
   threshold: number | null;

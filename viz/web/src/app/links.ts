@@ -39,6 +39,11 @@ export function instanceOfId(id: string): string | null {
   return id.startsWith(NAMED_HOST_PREFIX) ? id.slice(NAMED_HOST_PREFIX.length) : null;
 }
 
+/** `identity` has the `instance` and `service` of an agent's service, or the `instance` and `job` of an exporter. */
+export function serviceLink(identity: Record<string, string>): string {
+  return link("/services/detail", identity);
+}
+
 /** A chart has this many colours. */
 export const COMPARED_HOSTS_MAX = 8;
 

@@ -86,7 +86,8 @@ function hostNames(instance: string): string[] {
   return [instance, host, /^[\d.]+$/.test(host) ? host : host.split(".")[0]!];
 }
 
-function matcher(name: string, values: string[]): string {
+/** Matches any of the values that are not empty. Without one, it is the empty text. */
+export function matcher(name: string, values: string[]): string {
   const distinct = [...new Set(values)].filter(Boolean);
   if (distinct.length > 1) return `${name}=~${JSON.stringify(distinct.map(escapeRegex).join("|"))}`;
   return distinct.length === 1 ? `${name}=${JSON.stringify(distinct[0])}` : "";

@@ -4,6 +4,7 @@ import type { VNode } from "preact";
 import { account } from "../api/account";
 import { get } from "../api/client";
 import { useQuery } from "../api/query";
+import { unroutedTitle } from "../api/unrouted-text";
 import { visit } from "./router";
 
 const REFRESH_MS = 30_000;
@@ -21,7 +22,8 @@ export function NotificationsOff(): VNode | null {
   const unrouted = data?.unrouted_alerts ?? 0;
   if (!isEnabled || (!reason && unrouted === 0)) return null;
 
-  const title = reason ?? "These alerts match the filter of no channel.";
+  const title =
+    reason ?? ["These alerts match the filter of no channel:", ...data!.unrouted.map(unroutedTitle)].join("\n");
   return (
     <a id="notifications-off" class="tag" data-tone="warn" href="#/settings" title={title}>
       {reason ? "Notifications off" : `${unrouted} not sent`}

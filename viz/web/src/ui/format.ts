@@ -2,7 +2,7 @@
 
 import { wallClock } from "../app/time-zone";
 
-export type Unit = "percent" | "bytes" | "bytes/s" | "per second" | "number" | "packets/s";
+export type Unit = "percent" | "bytes" | "bytes/s" | "per second" | "number" | "packets/s" | "seconds";
 
 const DASH = "–";
 const BINARY = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
@@ -23,6 +23,8 @@ export function format(value: number | null | undefined, unit: Unit): string {
       return `${scaled(value, 1000, THOUSANDS)}/s`;
     case "packets/s":
       return `${scaled(value, 1000, THOUSANDS)}/s`;
+    case "seconds":
+      return value !== 0 && Math.abs(value) < 1 ? `${digits(value * 1000)} ms` : `${digits(value)} s`;
     case "number":
       return Math.abs(value) < 1000 ? digits(value) : scaled(value, 1000, THOUSANDS);
   }

@@ -27,9 +27,8 @@ impl BatchProducer {
         let start = offset.min(content.inflated_bytes() + SKIPPED_BYTES_MAX);
         let bytes = content.read(start, if start < offset { 1 } else { PIECE_BYTES })?;
         let is_damaged = content.is_damaged();
-        let trailer = content.file.read(size.saturating_sub(4), 4)?;
-        state.table[key].run.inflated_end =
-            trailer.first_chunk().map_or(0, |it| u32::from_le_bytes(*it).into());
+        let stated_bytes = content.stated_length(size)?;
+        state.table[key].run.inflated_end = stated_bytes.map_or(0, u64::from);
         if !bytes.is_empty() && offset <= limit {
             if start == offset {
                 self.decode(state, key, DecoderInput::Bytes(&bytes));

@@ -199,6 +199,20 @@ impl Rig {
         self.remove(name);
     }
 
+    /// Compresses a file as `xz` or `zstd` does. The agent has no encoder for the first.
+    pub(super) fn compress_with(&self, program: &str, name: &str) {
+        if program == "xz" {
+            assert!(
+                std::process::Command::new("xz").arg(self.path(name)).status().unwrap().success()
+            );
+            return;
+        }
+        let archive = self.open(&format!("{name}.zst"));
+        zstd::stream::copy_encode(File::open(self.path(name)).unwrap(), &archive, 1).unwrap();
+        archive.set_modified(self.path(name).metadata().unwrap().modified().unwrap()).unwrap();
+        self.remove(name);
+    }
+
     /// Returns the lines in the order of their arrival.
     pub(super) fn text(&self) -> String {
         self.stored

@@ -78,6 +78,20 @@ fn generations_that_were_never_seen_are_read_in_order() {
 }
 
 #[test]
+fn the_rest_of_a_file_is_read_from_its_xz_or_zstd_archive() {
+    for program in ["xz", "zstd"] {
+        check(400, |rig| {
+            for (name, numbers) in [("app.log.2", 100..200), ("app.log.1", 200..300)] {
+                rig.write("app.log", numbers);
+                rig.rename("app.log", name);
+                rig.compress_with(program, name);
+            }
+            rig.write("app.log", 300..400);
+        });
+    }
+}
+
+#[test]
 fn a_file_that_is_replaced_by_a_longer_version_is_continued() {
     let mut rig = Rig::new("app.log");
     rig.write("app.log", 0..1000);

@@ -103,7 +103,7 @@ fn datagrams_that_overflow_are_counted_and_marked() {
 }
 
 #[test]
-fn senders_beyond_the_limit_share_a_stream_and_long_messages_are_cut() {
+fn senders_beyond_the_limit_keep_their_labels_and_long_messages_are_cut() {
     let dir = TestDir::in_memory("syslog");
     let address = free_address();
     let input =
@@ -119,8 +119,8 @@ fn senders_beyond_the_limit_share_a_stream_and_long_messages_are_cut() {
     input.deliver_until(&mut sink, |sink| sink.records.len() == 52);
     let streams: std::collections::BTreeSet<_> =
         sink.records.iter().map(|record| &record.labels).collect();
-    assert_eq!(streams.len(), 3);
-    assert_eq!(["host", "app"].map(|name| &sink.records[49].fields[name]), ["host49", "app"]);
+    assert_eq!(streams.len(), 51);
+    assert_eq!(sink.records[49].labels, "input=syslog service_name=app host=host49");
     assert_eq!(sink.records[50].text.len(), MESSAGE_BYTES_MAX);
     assert!(sink.records[50].marks.is_truncated);
     assert!(sink.records[51].marks.is_restamped);

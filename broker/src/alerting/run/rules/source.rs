@@ -9,11 +9,11 @@ use crate::cluster::run::PlaneHandle;
 use crate::logs::query_service::{LogQueryCaller, LogQueryService};
 use crate::metrics::query_service::QueryService;
 use crate::metrics::write_service::WriteService;
-use crate::peers::PeerClient;
+use crate::peers::{LIST_TIMEOUT_MS, PeerClient};
 use crate::scraping::ScrapeService;
 use crate::storage::registry::HostRegistry;
 use crate::system::broker_health::BrokerHealth;
-use crate::system::clock::{elapsed_ms, monotonic};
+use crate::system::clock::{elapsed_ms, monotonic, with_deadline};
 use crate::system::threads::lock;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -72,6 +72,7 @@ pub(super) struct BrokerDataSource<'a> {
     rule_started_at: Instant,
     unwritten: Vec<RemoteSeries>,
     retired: Option<HashSet<String>>,
+    agents: Option<HashSet<String>>,
     reported_lost: Option<HashSet<String>>,
     outages: Option<Vec<DataOutage>>,
     /// Set if a query of the present rule has lacked samples that agents still have.
@@ -101,6 +102,7 @@ impl<'a> BrokerDataSource<'a> {
             rule_started_at: now,
             unwritten: Vec::new(),
             retired: None,
+            agents: None,
             reported_lost: None,
             outages: None,
             has_late_samples: false,
@@ -149,6 +151,7 @@ impl<'a> BrokerDataSource<'a> {
         self.environment.queries.run(self.caller, |query| {
             let deadline = query.deadline.within(left_ms);
             let engine = query.engine.clone().with_owners(self.query_owners.clone());
+            let engine = engine.ignoring_label_history();
             let answer = if let Some(standing) = self.standing.and_then(|all| all.get(expression)) {
                 engine.standing(standing, at_ms, query.limits, deadline)?
             } else {
@@ -254,6 +257,15 @@ impl RuleDataSource for BrokerDataSource<'_> {
                 .collect()
         };
         self.reported_lost.get_or_insert_with(collect).contains(instance)
+    }
+
+    fn has_agent(&mut self, instance: &str) -> bool {
+        let RuleEnvironment { registry, members, .. } = self.environment;
+        let collect = || {
+            let at_peers = with_deadline(LIST_TIMEOUT_MS, |deadline| members.hosts(deadline));
+            registry.hosts().into_iter().chain(at_peers).map(|it| it.hello.instance).collect()
+        };
+        self.agents.get_or_insert_with(collect).contains(instance)
     }
 
     fn is_silenced_alone(&mut self, labels: &LabelSet) -> bool {

@@ -98,7 +98,7 @@ impl HotPublisher {
 
     fn collect(&mut self, now_ms: i64) -> Option<PendingHotBatch> {
         let mut batch = HotBatch::default();
-        let missed = self.follower.read(&self.store, &mut |found| {
+        let missed = self.follower.read_as_sent(&self.store, &mut |found| {
             if is_routed_here(&found.placed.entry) && !self.service.is_inherited(found) {
                 batch.add(found, &mut self.services, &self.layout, now_ms);
             }

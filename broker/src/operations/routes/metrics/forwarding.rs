@@ -15,7 +15,11 @@ impl MetricsText {
                 "Influx and Graphite lines that could not be parsed.",
                 &counts.malformed,
             ),
-            ("influx_strings_skipped_total", "Influx fields that were strings.", &counts.strings),
+            (
+                "influx_strings_skipped_total",
+                "Points of plug-ins whose strings were skipped.",
+                &counts.strings,
+            ),
             (
                 "graphite_datagrams_dropped_total",
                 "Graphite datagrams that the kernel had no room for.",

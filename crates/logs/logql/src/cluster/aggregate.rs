@@ -5,7 +5,8 @@ use crate::engine::LogEngine;
 use crate::error::LogQueryError;
 use crate::stages::class_memo::ClassMemo;
 use std::ops::ControlFlow;
-use strobe_log_store::{ClassRequest, ClassedChunk, LineClasses, LogStream};
+use strobe_log_store::{ClassRequest, ClassedChunk, LineClasses, LogStream, with_demoted};
+use strobe_store::{LabelMatcher, MatchOp};
 use strobe_wire::logs::{EntryKey, LogEntry, LogSourceId};
 
 /// A table of lines. It never sees a gap marker.
@@ -59,21 +60,43 @@ impl LocalScan<'_> {
         table: &mut impl LineAggregate,
     ) -> Result<(), LogQueryError> {
         let Some(request) = classes.filter(|_| self.archive.is_none()) else {
-            return self.scan(plan, |scanned| {
-                let entry = &scanned.placed.entry;
-                if !entry.marks.is_gap
-                    && table.seek(entry.time_ns)
-                    && let Some(outcome) = table.process(scanned.stream, entry)?
-                {
-                    table.add(
-                        &outcome,
-                        AlikeLines { count: 1, measure: None, key: scanned.key() },
-                    )?;
-                }
-                Ok(ControlFlow::Continue(()))
-            });
+            return self.add_lines(plan, table);
         };
 
+        // The lines of a stream with demoted labels differ in those, which classes do not show.
+        let demoted = [plan.matchers, &[with_demoted(&[])]].concat();
+        if self.read_streams(&demoted, plan.time_ns.clone())?.is_empty() {
+            return self.add_classes(plan, request, table);
+        }
+        let is_whole = LabelMatcher { op: MatchOp::Equal, ..with_demoted(&[]) };
+        let whole = [plan.matchers, &[is_whole]].concat();
+        self.add_classes(&ScanPlan { matchers: &whole, ..plan.clone() }, request, table)?;
+        self.add_lines(&ScanPlan { matchers: &demoted, ..plan.clone() }, table)
+    }
+
+    fn add_lines(
+        &mut self,
+        plan: &ScanPlan<'_>,
+        table: &mut impl LineAggregate,
+    ) -> Result<(), LogQueryError> {
+        self.scan(plan, |scanned| {
+            let entry = &scanned.placed.entry;
+            if !entry.marks.is_gap
+                && table.seek(entry.time_ns)
+                && let Some(outcome) = table.process(scanned.stream, entry)?
+            {
+                table.add(&outcome, AlikeLines { count: 1, measure: None, key: scanned.key() })?;
+            }
+            Ok(ControlFlow::Continue(()))
+        })
+    }
+
+    fn add_classes(
+        &mut self,
+        plan: &ScanPlan<'_>,
+        request: ClassRequest<'_>,
+        table: &mut impl LineAggregate,
+    ) -> Result<(), LogQueryError> {
         let engine = self.engine;
         self.scan_classes(plan, request, |lines| {
             let mut feed = ClassFeed {

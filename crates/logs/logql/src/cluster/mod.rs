@@ -19,6 +19,7 @@ pub(crate) mod archive;
 pub(crate) mod coverage;
 pub(crate) mod encoding;
 pub(crate) mod gather;
+mod listing;
 pub(crate) mod message;
 mod serve;
 pub(crate) mod task;

@@ -4,16 +4,14 @@
 
 use super::archive::ArchiveScan;
 use super::encoding::{Encode, encode_fields};
-use crate::demotion::{any_demoted, lost_label, within_scope};
 use crate::engine::LogEngine;
 use crate::error::LogQueryError;
-use std::collections::BTreeSet;
 use std::ops::{ControlFlow, Range};
 use strobe_log_store::{
-    ArrivalCursor, ClassRequest, EntryContent, LineClasses, LineFilter, LogSnapshot, ScanOrder,
-    ScanRequest, ScanSummary, ScannedEntry, SourceCoverage, StreamVolume, TailSummary,
+    ArrivalCursor, ClassRequest, EntryContent, LabelRestorer, LineClasses, LineFilter, LogSnapshot,
+    ScanOrder, ScanRequest, ScanSummary, ScannedEntry, SourceCoverage, StreamVolume, TailSummary,
 };
-use strobe_store::{CompiledMatcher, LabelMatcher, Note};
+use strobe_store::{LabelMatcher, Note};
 use strobe_wire::logs::EntryKey;
 
 /// A question that every broker can answer alone.
@@ -85,10 +83,19 @@ pub(crate) struct ScanNotes {
 encode_fields!(ScanNotes: warnings, has_gap, bytes, lines);
 
 impl LocalScan<'_> {
-    /// Visits entries until the visitor breaks or fails.
+    /// Visits entries, with the labels that they were sent with, until the visitor breaks or fails.
     pub(crate) fn scan(
         &mut self,
         plan: &ScanPlan<'_>,
+        visit: impl FnMut(&ScannedEntry<'_>) -> Result<ControlFlow<()>, LogQueryError>,
+    ) -> Result<(), LogQueryError> {
+        self.scan_restoring(plan, LabelRestorer::default(), visit)
+    }
+
+    pub(super) fn scan_restoring(
+        &mut self,
+        plan: &ScanPlan<'_>,
+        mut restorer: LabelRestorer,
         mut visit: impl FnMut(&ScannedEntry<'_>) -> Result<ControlFlow<()>, LogQueryError>,
     ) -> Result<(), LogQueryError> {
         self.note_gaps(plan.matchers, &plan.time_ns);
@@ -103,7 +110,7 @@ impl LocalScan<'_> {
                 // The store checks the deadline once a block, which is too rarely for a slow pipeline.
                 let is_due = visited.lines.is_multiple_of(ENTRIES_PER_CLOCK_READ);
                 let in_time = if is_due { self.engine.elapsed_ms() } else { Ok(0) };
-                in_time.and_then(|_| visit(scanned)).unwrap_or_else(|why| {
+                in_time.and_then(|_| restorer.restore(scanned, &mut visit)).unwrap_or_else(|why| {
                     outcome = Err(why);
                     ControlFlow::Break(())
                 })
@@ -156,13 +163,16 @@ impl LocalScan<'_> {
         plan: &ScanPlan<'_>,
         visit: &mut dyn FnMut(&ScannedEntry<'_>) -> ControlFlow<()>,
     ) -> Result<TailSummary, LogQueryError> {
+        let mut restorer = LabelRestorer::default();
+        let visit = &mut |scanned: &ScannedEntry<'_>| restorer.restore(scanned, &mut *visit);
         let summary =
             self.with_request(plan, |request| self.engine.store.tail(cursor, request, visit));
         self.engine.elapsed_ms()?;
         Ok(summary?)
     }
 
-    pub(crate) fn streams(
+    /// Lists the streams as they are stored. The matchers may not hold for all entries of one with demoted labels.
+    pub(super) fn stored_streams(
         &mut self,
         matchers: &[LabelMatcher],
         time_ns: Range<i64>,
@@ -176,13 +186,13 @@ impl LocalScan<'_> {
         Ok(streams)
     }
 
-    fn read_streams(
+    pub(super) fn read_streams(
         &self,
         matchers: &[LabelMatcher],
         time_ns: Range<i64>,
     ) -> Result<Vec<StreamVolume>, LogQueryError> {
         self.engine.elapsed_ms()?;
-        let matchers = within_scope(matchers, self.engine.scope);
+        let matchers = self.engine.scope.narrow(matchers);
         match self.archive {
             Some(scan) => scan.archive.streams(&matchers, time_ns, self.engine.deadline),
             None => {
@@ -200,37 +210,7 @@ impl LocalScan<'_> {
         matchers: &[LabelMatcher],
         time_ns: Range<i64>,
     ) -> Result<Vec<SourceCoverage>, LogQueryError> {
-        Ok(self.snapshot.coverage(&within_scope(matchers, self.engine.scope), time_ns)?)
-    }
-
-    /// Warns if a selector tests a label that some streams have lost.
-    pub(crate) fn note_demotions(
-        &mut self,
-        matchers: &[LabelMatcher],
-        time_ns: Range<i64>,
-    ) -> Result<(), LogQueryError> {
-        let warnings = self.lost_labels(matchers, time_ns)?.into_iter().map(|name| {
-            format!(
-                "the label {name} has too many values, so some lines have it as structured metadata, which a \
-                 selector does not see; filter with | {name}=\"…\" instead"
-            )
-        });
-        self.notes.warn(warnings.collect());
-        Ok(())
-    }
-
-    /// Returns the labels that a selector tests, and that streams which it might otherwise match have lost.
-    pub(crate) fn lost_labels(
-        &self,
-        matchers: &[LabelMatcher],
-        time_ns: Range<i64>,
-    ) -> Result<BTreeSet<String>, LogQueryError> {
-        let streams = self.read_streams(&[any_demoted()], time_ns)?;
-        if streams.is_empty() {
-            return Ok(BTreeSet::new());
-        }
-        let compiled: Vec<_> = matchers.iter().flat_map(CompiledMatcher::new).collect();
-        Ok(streams.iter().filter_map(|it| lost_label(&it.stream.labels, &compiled)).collect())
+        Ok(self.snapshot.coverage(&self.engine.scope.narrow(matchers), time_ns)?)
     }
 
     fn note_gaps(&mut self, matchers: &[LabelMatcher], time_ns: &Range<i64>) {
@@ -241,7 +221,7 @@ impl LocalScan<'_> {
         // An archive answers for what the size limit has removed.
         if self.engine.archive.is_none() && self.archive.is_none() {
             let scope = self.engine.scope;
-            let matchers = within_scope(matchers, scope);
+            let matchers = scope.narrow(matchers);
             warnings.extend(self.snapshot.eviction_warning(
                 &matchers,
                 time_ns,
@@ -271,7 +251,7 @@ impl LocalScan<'_> {
     fn with_request<T>(&self, plan: &ScanPlan<'_>, read: impl FnOnce(&ScanRequest<'_>) -> T) -> T {
         let deadline = self.engine.deadline;
         read(&ScanRequest {
-            matchers: &within_scope(plan.matchers, self.engine.scope),
+            matchers: &self.engine.scope.narrow(plan.matchers),
             time_ns: plan.time_ns.clone(),
             filter: plan.filter,
             order: plan.order,

@@ -10,6 +10,7 @@ use crate::lines::line::labels_bytes;
 use serde::Serialize;
 use std::collections::BTreeSet;
 use std::ops::Range;
+use strobe_log_store::{DEMOTED_LABEL, demoted_names};
 use strobe_wire::logs::LogLabel;
 
 /// Label names, or the values of one label.
@@ -153,13 +154,18 @@ impl BrokerTask for LabelTask {
 
     fn run(&self, local: &mut LocalScan<'_>) -> Result<Self::Answer, LogQueryError> {
         let matchers = parse_log_query(&self.query)?.matchers;
-        let streams = local.streams(&matchers, self.time_ns.clone())?;
+        let is_asked = |name: &str| self.name.as_ref().is_none_or(|asked| asked == name);
+        let needs_values = |name: &str| self.has_values && is_asked(name);
+        let streams = local.streams(&matchers, self.time_ns.clone(), &needs_values)?;
 
-        let labels = streams.iter().flat_map(|volume| &volume.stream.labels);
-        let wanted = labels.filter(|it| self.name.as_ref().is_none_or(|name| *name == it.name));
-        let distinct: BTreeSet<_> = wanted
-            .map(|it| (it.name.as_str(), if self.has_values { it.value.as_str() } else { "" }))
-            .collect();
+        let mut distinct = BTreeSet::new();
+        for labels in streams.iter().map(|volume| &volume.stream.labels) {
+            let own = labels.iter().filter(|label| label.name != DEMOTED_LABEL);
+            let own =
+                own.map(|it| (it.name.as_str(), if self.has_values { &*it.value } else { "" }));
+            let demoted = demoted_names(labels).map(|name| (name, ""));
+            distinct.extend(own.chain(demoted).filter(|(name, _)| is_asked(name)));
+        }
         Ok(distinct.into_iter().map(|(name, value)| LogLabel::new(name, value)).collect())
     }
 }

@@ -132,7 +132,7 @@ impl BrokerTask for SeriesTask {
         let mut bytes = 0;
         for selector in &self.selectors {
             let matchers = parse_log_query(selector)?.matchers;
-            for volume in local.streams(&matchers, self.time_ns.clone())? {
+            for volume in local.streams(&matchers, self.time_ns.clone(), &|_| true)? {
                 if seen.insert(volume.stream.id) {
                     bytes += labels_bytes(&volume.stream.labels);
                     local.engine.limits.check_output(bytes)?;
@@ -151,7 +151,7 @@ impl BrokerTask for StatsTask {
     fn run(&self, local: &mut LocalScan<'_>) -> Result<StatsAnswer, LogQueryError> {
         let matchers = parse_log_query(&self.query)?.matchers;
         let mut answer = StatsAnswer::default();
-        for volume in local.streams(&matchers, self.time_ns.clone())? {
+        for volume in local.streams(&matchers, self.time_ns.clone(), &|_| true)? {
             answer.streams.push(fingerprint(&volume.stream.labels));
             answer.chunks += volume.chunks;
             answer.entries += volume.entries;

@@ -117,6 +117,7 @@ impl BrokerTask for VolumeTask {
         let present = |name| LabelMatcher { name, op: MatchOp::NotEqual, value: String::new() };
         matchers.extend(self.target_labels.iter().cloned().map(present));
 
+        let is_grouped_by = |name: &str| names.is_empty() || names.iter().any(|it| it == name);
         let mut budget = local.engine.limits.memory();
         let mut groups: BTreeMap<Vec<LogLabel>, Vec<StepVolume>> = BTreeMap::new();
         let mut start_ns = self.time_ns.start;
@@ -125,7 +126,7 @@ impl BrokerTask for VolumeTask {
                 1.. => start_ns.saturating_add(self.step_ns).min(self.time_ns.end),
                 _ => self.time_ns.end,
             };
-            for volume in local.streams(&matchers, start_ns..end_ns)? {
+            for volume in local.streams(&matchers, start_ns..end_ns, &is_grouped_by)? {
                 for labels in self.groups_of(&volume.stream.labels, &names) {
                     let label_bytes = series_bytes(&labels);
                     let steps = groups.entry(labels).or_default();

@@ -146,15 +146,6 @@ impl LineTask {
         Ok(log)
     }
 
-    /// Returns the part of the time range that a scan has got through.
-    fn scanned_time(&self, answer: &LineAnswer) -> Range<i64> {
-        match answer.lines.last().filter(|_| answer.has_more).map(|it| it.line.key.time_ns) {
-            Some(last_ns) if self.is_backward => last_ns..self.time_ns.end,
-            Some(last_ns) => self.time_ns.start..last_ns.saturating_add(1),
-            None => self.time_ns.clone(),
-        }
-    }
-
     fn compare(&self, [a, b]: [&EntryKey; 2]) -> Ordering {
         if self.is_backward { b.cmp(a) } else { a.cmp(b) }
     }
@@ -210,10 +201,6 @@ impl BrokerTask for LineTask {
             answer.has_more = !is_admitted || room.lines == 0;
             Ok(if answer.has_more { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
         })?;
-
-        if self.stream.is_none() {
-            local.note_demotions(&log.matchers, self.scanned_time(&answer))?;
-        }
         Ok(answer)
     }
 }

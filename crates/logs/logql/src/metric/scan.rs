@@ -125,7 +125,6 @@ impl<P: Partial> BrokerTask for SampleTask<P> {
             stretch_ns: 0..0,
         };
         local.aggregate(&plan, classes, &mut samples)?;
-        local.note_demotions(plan.matchers, plan.time_ns)?;
         Ok(samples.table.series)
     }
 }

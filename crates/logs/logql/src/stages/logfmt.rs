@@ -3,9 +3,8 @@
 use super::json::ParserBuffers;
 use super::labels::{LineLabels, push_sanitized};
 use crate::syntax::ast::LogfmtExpr;
-use strobe_log_syntax::Strictness;
 use strobe_log_syntax::json::unescape;
-use strobe_log_syntax::logfmt::{LogfmtPair, take_pair, take_while};
+use strobe_log_syntax::logfmt::{LogfmtPair, take_queried_pair, take_while};
 
 pub(super) fn extract(
     stage: &LogfmtExpr,
@@ -24,7 +23,7 @@ pub(super) fn extract(
         if rest.is_empty() {
             return;
         }
-        match take_pair(&mut rest, Strictness::Loki) {
+        match take_queried_pair(&mut rest, stage.is_strict) {
             Ok(pair) => extract_pair(stage, &pair, labels, buffers),
             Err(why) if stage.is_strict => {
                 let position = line.len() - rest.len() + 1;

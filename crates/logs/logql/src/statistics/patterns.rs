@@ -161,7 +161,6 @@ impl BrokerTask for PatternTask {
             }
             Ok(ControlFlow::Continue(()))
         })?;
-        local.note_demotions(plan.matchers, plan.time_ns)?;
         Ok(table.into_shapes())
     }
 }

@@ -132,7 +132,7 @@ impl BrokerTask for TopTask {
         let is_label = self.field == "detected_level"
             || needs_listing
                 && local
-                    .streams(&log.matchers, self.time_ns.clone())?
+                    .streams(&log.matchers, self.time_ns.clone(), &|_| false)?
                     .iter()
                     .all(|volume| !volume.stream.label(&self.field).is_empty());
         let needs_text = !is_label || pipeline.needs_text();
@@ -164,7 +164,6 @@ impl BrokerTask for TopTask {
             logfmt: logfmt.processor(),
         };
         local.aggregate(&plan, classes, &mut counter)?;
-        local.note_demotions(plan.matchers, plan.time_ns)?;
         Ok(counter.table)
     }
 }

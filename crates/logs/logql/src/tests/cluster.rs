@@ -180,6 +180,26 @@ pub(super) fn numbered(labels: &str, source: u128, positions: Range<u64>) -> Log
     run_of(labels, source, positions.start, &entries.collect::<Vec<_>>())
 }
 
+/// Like [`numbered`], for a stream whose one demoted label has a value that depends on the position.
+pub(super) fn demoted(
+    labels: &str,
+    source: u128,
+    positions: Range<u64>,
+    value_of: fn(u64) -> &'static str,
+) -> LogRun {
+    let mut run = numbered(labels, source, positions.clone());
+    let name = strobe_log_store::demoted_names(&run.labels).next().unwrap();
+    let mut entries = EntryBuffer::default();
+    for (position, entry) in positions.zip(run.entries.iter()) {
+        let mut metadata = Vec::new();
+        strobe_wire::logs::MetadataField { name, value: value_of(position) }
+            .append_to(&mut metadata);
+        entries.push(&LogEntry { metadata: strobe_wire::logs::LogMetadata(&metadata), ..entry });
+    }
+    run.entries = entries;
+    run
+}
+
 pub(super) fn numbers(positions: Range<u64>) -> Vec<String> {
     positions.map(|position| position.to_string()).collect()
 }

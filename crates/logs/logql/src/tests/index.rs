@@ -110,7 +110,7 @@ fn a_scope_hides_other_streams_on_every_broker() {
     for asker in [1, 2] {
         let mut cluster = two_teams();
         cluster.asker.set(asker);
-        cluster.append(1, &numbered(r#"{app="x", strobe_demoted="id,team"}"#, 3, 200..210));
+        cluster.append(1, &demoted(r#"{app="x", strobe_demoted="team"}"#, 3, 200..210, |_| "b"));
         let hidden = cluster.engine().page(&page(r#"{secret="s"}"#)).unwrap().lines.remove(0);
         cluster.scope = LabelScope::parse(r#"team!="b""#).unwrap();
         let engine = cluster.engine();
@@ -129,17 +129,25 @@ fn a_scope_hides_other_streams_on_every_broker() {
 }
 
 #[test]
-fn a_selector_on_a_demoted_label_causes_a_warning() {
+fn a_demoted_label_is_selected_and_listed_like_any_other() {
     let mut cluster = TestCluster::new(1);
-    cluster.append(1, &numbered(r#"{app="x", strobe_demoted="pod,user"}"#, 1, 0..5));
-    let warnings = |query| cluster.engine().query_range(&range(query, 0..20)).unwrap().warnings;
+    let user_of = |second| if second % 2 == 0 { "even" } else { "odd" };
+    cluster.append(1, &numbered(r#"{app="x", user="even"}"#, 1, 0..1));
+    cluster.append(1, &demoted(r#"{app="x", strobe_demoted="user"}"#, 2, 1..5, user_of));
+    let engine = cluster.engine();
 
-    assert!(
-        warnings(r#"{app="x", user="u"}"#)[0]
-            .to_string()
-            .starts_with("the label user has too many values")
+    assert_eq!(cluster.texts(r#"{user="even"}"#), ["0", "2", "4"]);
+    assert_eq!(cluster.texts(r#"{app="x", user!="even"}"#), ["1", "3"]);
+    assert_eq!(
+        cluster.vector(r#"count_over_time({user=~".+"}[1h])"#, 900),
+        ["app=x detected_level=unknown user=even 3", "app=x detected_level=unknown user=odd 2"]
     );
-    assert_eq!(warnings(r#"rate({pod="p"}[1m])"#).len(), 1);
-    assert_eq!(warnings(r#"{app="y", user="u"}"#).len(), 0);
-    assert_eq!(warnings(r#"{app="x"}"#).len(), 0);
+    assert_eq!(engine.label_names(&selection("")).unwrap().names, ["app", "user"]);
+    assert_eq!(engine.label_values("user", &selection("")).unwrap().names, ["even", "odd"]);
+    assert_eq!(engine.series(&[], BASE..NOW).unwrap().streams.len(), 2);
+    assert_eq!(engine.index_stats(&selection(r#"{user="odd"}"#)).unwrap().entries, 2);
+
+    cluster.scope = LabelScope::parse(r#"user="odd""#).unwrap();
+    assert_eq!(cluster.texts(r#"{app="x"}"#), ["1", "3"]);
+    assert_eq!(cluster.engine().label_values("user", &selection("")).unwrap().names, ["odd"]);
 }

@@ -134,19 +134,17 @@ fn a_deletion_stays_within_its_scope() {
     assert_eq!(cluster.texts(APP), ["4", "5"]);
 }
 
-/// A selector does not see a demoted label. `!=` must not delete the lines that it is meant to spare, and `=` must say
-/// that it leaves lines.
 #[test]
-fn a_deletion_by_a_demoted_label_spares_its_lines_and_warns() {
+fn a_deletion_sees_a_demoted_label() {
     for query in [r#"{app="a", user!="keep"}"#, r#"{app="a", user="gone"}"#] {
         let mut cluster = TestCluster::new(2);
+        let user_of = |second| if second == 5 { "keep" } else { "gone" };
         cluster.append(1, &numbered(r#"{app="a", user="gone"}"#, 1, 2..4));
-        cluster.append(1, &numbered(r#"{app="a", strobe_demoted="user"}"#, 2, 4..6));
+        cluster.append(1, &demoted(r#"{app="a", strobe_demoted="user"}"#, 2, 4..7, user_of));
 
-        let warnings = cluster.engine().delete(&deletion(query)).unwrap().warnings;
-        assert_eq!(cluster.texts(APP), ["4", "5"], "{query}");
-        assert_eq!(warnings.len(), 1, "{query}");
-        assert!(warnings[0].contains("have user as structured metadata were not deleted"));
+        cluster.engine().delete(&deletion(query)).unwrap();
+        assert_eq!(cluster.texts(APP), ["5"], "{query}");
+        assert_eq!(cluster.engine().deletions().unwrap().requests[0].deletion.query, query);
     }
 }
 

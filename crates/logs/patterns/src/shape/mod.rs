@@ -147,9 +147,10 @@ fn mask_record(record: &str, writer: &mut PatternWriter) -> LineHeader {
         return header;
     }
 
-    // All of Python's stack traces begin alike. The last line tells them apart.
+    // All of Python's stack traces begin alike, also those after a message. The last line tells them apart.
     writer.variable();
-    if first.trim_end().ends_with("Traceback (most recent call last):") {
+    let mut captions = content.lines().take(2).map(str::trim_end);
+    if captions.any(|line| line.ends_with("Traceback (most recent call last):")) {
         let last = rest.trim_end().rsplit('\n').next().unwrap_or_default();
         message::mask(last.trim_start(), writer);
         writer.variable();

@@ -1,6 +1,6 @@
 //! Masks JSON and logfmt lines.
 //!
-//! The message field identifies the statement. The other fields vary in their values, their order and their presence,
+//! The message field identifies the statement, and the error field its cause. The other fields vary in their values, their order and their presence,
 //! so they become one wildcard on each side. A JSON object without a message is known by its keys.
 //!
 //! Nothing here recurses, so any nesting takes constant memory.
@@ -24,12 +24,15 @@ struct StructuredField<'a> {
     is_quoted: bool,
     /// 1 for a field of the line itself.
     depth: usize,
+    /// Its position among the fields of its line.
+    position: usize,
 }
 
 /// What matters among the fields of a line.
 #[derive(Debug, Default)]
 struct FieldSummary<'a> {
     message: Option<StructuredField<'a>>,
+    error: Option<StructuredField<'a>>,
     severity: LineSeverity,
 }
 
@@ -42,7 +45,13 @@ pub(super) fn mask(line: &str, writer: &mut PatternWriter) -> Option<LineSeverit
     };
 
     match summary.message {
-        Some(field) => return Some(mask_message(field, writer).max(summary.severity)),
+        Some(message) => {
+            let mut fields =
+                [Some(message), summary.error.filter(|error| error.position != message.position)];
+            fields.sort_unstable_by_key(|field| field.map(|field| field.position));
+            let severities = fields.into_iter().flatten().map(|field| mask_message(field, writer));
+            return Some(severities.fold(summary.severity, LineSeverity::max));
+        }
         None if is_json => mask_keys(line, writer),
         None if summary.severity == LineSeverity::Problem => message::mask(line, writer),
         None => return None,
@@ -59,7 +68,18 @@ fn summarize<'a>(fields: impl Iterator<Item = StructuredField<'a>>) -> FieldSumm
     };
 
     let mut summary = FieldSummary::default();
-    for field in fields {
+    let mut is_in_error = false;
+    for (position, field) in fields.enumerate() {
+        let field = StructuredField { position, ..field };
+
+        // An error may be an object with a message of its own.
+        let is_error_key = ERROR_KEYS.iter().any(|key| key.eq_ignore_ascii_case(field.key));
+        let is_error = is_error_key && field.depth <= 2 || is_in_error && field.key == "message";
+        is_in_error = if field.depth == 1 { is_error_key } else { is_in_error };
+        if is_error && field.is_quoted && field.value.contains(char::is_alphabetic) {
+            summary.error.get_or_insert(field);
+        }
+
         if let Some(new) = rank(&field)
             && summary.message.as_ref().and_then(rank).is_none_or(|old| new < old)
         {
@@ -163,7 +183,8 @@ fn logfmt_fields(line: &str) -> impl Iterator<Item = StructuredField<'_>> {
 fn field_at(text: &str, start: usize, length: usize) -> Option<StructuredField<'_>> {
     let is_quoted = text.get(start..)?.starts_with('"');
     let (opening, rest) = text.split_at(start + usize::from(is_quoted));
-    Some(StructuredField { key: "", opening, value: rest.get(..length)?, is_quoted, depth: 1 })
+    let value = rest.get(..length)?;
+    Some(StructuredField { key: "", opening, value, is_quoted, depth: 1, position: 0 })
 }
 
 /// Deeper objects and arrays are skipped.
@@ -181,5 +202,6 @@ const MESSAGE_KEYS: [&str; 10] = [
     "textPayload",
     "body",
 ];
+const ERROR_KEYS: [&str; 5] = ["error", "err", "error.message", "exception", "exception.message"];
 const LEVEL_KEYS: [&str; 7] =
     ["level", "lvl", "severity", "levelname", "log.level", "@level", "@l"];

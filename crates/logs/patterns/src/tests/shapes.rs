@@ -162,3 +162,45 @@ fn ids_never_change() {
     assert_eq!(id.to_string().parse(), Ok(id));
     assert!("+123456789abcdef".parse::<PatternId>().is_err());
 }
+
+#[test]
+fn the_error_of_a_structured_line_is_part_of_its_shape() {
+    for (line, wanted) in [
+        (
+            r#"{"level":"error","msg":"query failed","id":7,"error":"connection refused"}"#,
+            r#"<_>"msg":"query failed"<_>"error":"connection refused"<_>"#,
+        ),
+        (
+            r#"{"err":{"type":"Error","message":"disk is full"},"msg":"query failed"}"#,
+            r#"<_>"message":"disk is full"<_>"msg":"query failed"<_>"#,
+        ),
+        (r#"{"msg":"query done","error":null}"#, r#"<_>"msg":"query done"<_>"#),
+    ] {
+        assert_eq!(LineShape::of(line.as_bytes()).text(), wanted);
+    }
+}
+
+#[test]
+fn six_causes_under_one_message_stay_six_patterns() {
+    let causes = [
+        "connection refused",
+        "too many clients already",
+        "context deadline exceeded",
+        "no space left on device",
+        "permission denied",
+        "deadlock detected",
+    ];
+    let shapes = causes.map(|cause| {
+        let line = format!(r#"{{"level":"error","msg":"query failed","error":"{cause}"}}"#);
+        crate::CountedShape { shape: LineShape::of(line.as_bytes()), count: 20 }
+    });
+    assert_eq!(crate::group(&shapes).len(), 6);
+}
+
+#[test]
+fn a_stack_trace_after_a_message_is_known_by_its_exception() {
+    let record =
+        "ERROR request failed\nTraceback (most recent call last):\n  File a.py\nKeyError: currency";
+    let shape = LineShape::of(record.as_bytes());
+    assert!(shape.text().contains("request failed<_>KeyError: currency"), "{}", shape.text());
+}

@@ -228,6 +228,10 @@ impl LineRunner {
         self.executor.line.is_cut = input.is_unfinished || input.entry.marks.is_truncated;
         let is_gap = input.entry.marks.is_gap;
 
+        // A series has only the present, in which yesterday's errors would raise an alert. A trial shows every step.
+        let age_ns = context.now_ns.saturating_sub(input.entry.time_ns);
+        let is_backlog = age_ns > MEASURED_AGE_NS_MAX && observer.0.is_none();
+
         let mut is_kept = true;
         for &index in &self.matching {
             let Some(state) = self.pipelines.get_mut(index) else { continue };
@@ -239,7 +243,7 @@ impl LineRunner {
                     StepAction::Redact(_) => {
                         is_kept || !self.executor.line.series_values.is_empty()
                     }
-                    StepAction::Metric(_) if !input.beginning.is_empty() => false,
+                    StepAction::Metric(_) if !input.beginning.is_empty() || is_backlog => false,
                     _ => is_kept && !is_gap,
                 };
                 if !is_due {
@@ -402,3 +406,5 @@ const DROPPED: &str = "strobe_log_pipeline_dropped_lines_total";
 const FAILED: &str = "strobe_log_pipeline_failed_lines_total";
 const REDACTED: &str = "strobe_log_pipeline_redacted_lines_total";
 const OVERFLOWED: &str = "strobe_log_pipeline_overflow_lines_total";
+/// Many servers log the time at which a request began, and some buffer their lines.
+const MEASURED_AGE_NS_MAX: i64 = 600_000_000_000;

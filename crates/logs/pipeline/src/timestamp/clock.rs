@@ -4,7 +4,7 @@
 //! the line before it in a backlog, so that it keeps its place, and the read time when it is live.
 
 use super::keys::{FitClass, TimeFit};
-use super::parse::{CivilTime, NS_PER_SECOND, ParsedTime};
+use super::parse::{CivilTime, NS_PER_SECOND, ParsedTime, parse_value};
 use crate::entry::ReadTimes;
 use crate::entry::UnwatchedWrites;
 use jiff::Timestamp;
@@ -213,6 +213,19 @@ impl LineClock {
                 instant(if is_second { after } else { before })
             }
         })
+    }
+}
+
+/// Returns the instant of a timestamp that needs no context, to the second: one with a year and a zone, or a count since the epoch.
+#[must_use]
+pub fn absolute_time_ns(text: &[u8]) -> Option<i64> {
+    match parse_value(text)? {
+        ParsedTime::EpochNs(time_ns) | ParsedTime::PossibleEpochNs(time_ns) => Some(time_ns),
+        ParsedTime::Civil(civil) => {
+            let date = Date::new(civil.year?, civil.month, civil.day).ok()?;
+            let of_day_s = i64::from(civil.second_of_day) - i64::from(civil.offset_s?);
+            (date.duration_since(EPOCH).as_secs() + of_day_s).checked_mul(NS_PER_SECOND)
+        }
     }
 }
 

@@ -7,6 +7,7 @@ mod parse;
 mod zone;
 
 pub(crate) use clock::LineClock;
+pub use clock::absolute_time_ns;
 pub(crate) use find::find_leading;
 pub(crate) use keys::{KeyedTime, TimeFit, TimeKey, UsualTimeKey, field_time};
 pub(crate) use parse::{

@@ -21,6 +21,16 @@ fn a_counter_counts_lines_or_adds_a_field() {
     assert_eq!(stored.iter().filter(|it| it.fields.contains_key("strobe_parse_error")).count(), 2);
 }
 
+/// Counted now, yesterday's errors would raise an alert.
+#[test]
+fn a_backlog_is_stored_but_not_counted() {
+    let mut runner = runner("{counter='n'}");
+    process(&mut runner, file_run(["late"]), NOW_NS + 300 * SECOND_NS);
+    let stored = process(&mut runner, file_run(["old", "old"]), NOW_NS + 86_400 * SECOND_NS);
+    assert_eq!(stored.len(), 2);
+    assert_eq!(series(&runner, "n"), ["n{pipeline=p,service_name=app} 1"]);
+}
+
 #[test]
 fn a_histogram_has_cumulative_buckets() {
     let mut runner =
@@ -52,7 +62,10 @@ fn values_beyond_the_bound_share_a_series_until_others_are_idle() {
     assert_eq!(all.len(), 501);
     assert_eq!(all[500], "n{pipeline=p,strobe_overflow=true} 19500");
 
-    process(&mut runner, file_run(["id=new"]), NOW_NS + 3600 * SECOND_NS);
+    let later_ns = NOW_NS + 3600 * SECOND_NS;
+    let mut entries = EntryBuffer::default();
+    entries.push(&LogEntry { span: 7, ..LogEntry::new(later_ns, b"id=new") });
+    process(&mut runner, LogRun { entries, ..file_run([""; 0]) }, later_ns);
     assert_eq!(series(&runner, "n{id"), ["n{id=new,pipeline=p,service_name=app} 1"]);
 }
 

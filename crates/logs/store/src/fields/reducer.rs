@@ -7,9 +7,8 @@
 use super::names::NameMatch;
 use super::projection::{FieldProjection, LineMeasure};
 use std::ops::Range;
-use strobe_log_syntax::Strictness;
 use strobe_log_syntax::json::{JsonReader, JsonValue};
-use strobe_log_syntax::logfmt::{take_pair, take_while};
+use strobe_log_syntax::logfmt::{take_queried_pair, take_while};
 
 /// A part of a reduced line.
 #[derive(Clone, Debug)]
@@ -175,16 +174,17 @@ impl LineReducer<'_> {
 
     fn reduce_logfmt(&mut self) -> Option<()> {
         let names = &self.projection.names;
+        let is_strict = self.projection.parsers.is_logfmt_strict;
         let mut rest = self.input.line;
         loop {
             take_while(&mut rest, |byte| byte <= b' ');
             if rest.is_empty() {
                 return Some(());
             }
-            let pair = match take_pair(&mut rest, Strictness::Loki) {
+            let pair = match take_queried_pair(&mut rest, is_strict) {
                 Ok(pair) => pair,
                 // The error names its position.
-                Err(_) if self.projection.parsers.is_logfmt_strict => return None,
+                Err(_) if is_strict => return None,
                 Err(_) => {
                     take_while(&mut rest, |byte| byte > b' ');
                     continue;

@@ -20,7 +20,7 @@ impl LogSnapshot {
     /// Returns the streams that have a chunk in the time range, sorted by their labels.
     ///
     /// A segment whose index is damaged is left out. A deletion that hides a part of a sealed chunk shows here once
-    /// it is processed.
+    /// it is processed. A stream is listed whole if it depends on a demoted label which of its entries match.
     ///
     /// # Errors
     /// A matcher is invalid, or an index cannot be read.

@@ -15,6 +15,7 @@ mod other_retention;
 mod queue;
 pub(crate) mod rank;
 pub(crate) mod request;
+pub(crate) mod restorer;
 mod run;
 pub(crate) mod selector;
 pub(crate) mod snapshot;

@@ -74,7 +74,7 @@ impl LogSnapshot {
             return Ok(!streams.is_empty());
         }
 
-        // It may name a level that senders give as metadata, which only the lines show.
+        // It may name a demoted label, or a level that senders give as metadata. Only the lines show those.
         let filter = LineFilter::default();
         let request = ScanRequest {
             matchers: &of_streams,

@@ -5,6 +5,7 @@ use super::request::SourceCoverage;
 use crate::chunk::{ChunkInfo, TimeBounds};
 use crate::config::{CompiledConfig, cutoff_ns};
 use crate::deletion::{DeletionList, NumberedDeletion};
+use crate::demoted::has_demoted;
 use crate::error::LogStoreError;
 use crate::head::HeadPage;
 use crate::levels::LevelCutoffs;
@@ -12,7 +13,7 @@ use crate::segment::index::{IndexedBlock, ListedBlock};
 use crate::segment::pages::KnownStreams;
 use crate::segment::reader::Segment;
 use crate::state::StoreView;
-use crate::stream::{LogStream, StreamSelector};
+use crate::stream::{LogStream, StreamMatch, StreamSelector};
 use foldhash::HashMap;
 use std::sync::Arc;
 use strobe_wire::logs::{LogEntry, LogSourceId, PositionSet};
@@ -36,6 +37,8 @@ struct StreamCutoffs {
     earliest_ns: i64,
     /// Set if they differ by level.
     by_level: Option<Arc<LevelCutoffs>>,
+    /// Whether the selector has to test each entry.
+    is_undecided: bool,
 }
 
 /// A chunk that may have wanted entries.
@@ -55,6 +58,10 @@ pub(crate) struct ChunkMask {
     pub(crate) level_cutoffs: Option<Arc<LevelCutoffs>>,
     pub(crate) deletions: Vec<Arc<NumberedDeletion>>,
     pub(crate) excluded: Option<Arc<PositionSet>>,
+    /// Its stream, if that has demoted labels.
+    demoted: Option<Arc<LogStream>>,
+    /// The request's selector, if it tests one of those.
+    undecided: Option<Arc<StreamSelector>>,
 }
 
 impl ChunkSelector {
@@ -146,8 +153,9 @@ impl ChunkSelector {
         if !window.overlaps(info) {
             return None;
         }
-        let cutoffs = self.cutoffs_of(&info.origin.stream)?;
-        let cutoff_ns = cutoffs.earliest_ns;
+        let stream = &info.origin.stream;
+        let cutoffs = self.cutoffs_of(stream)?;
+        let StreamCutoffs { earliest_ns: cutoff_ns, is_undecided, .. } = *cutoffs;
         let cuts_chunk = |levels: &&Arc<LevelCutoffs>| info.times.min_ns < levels.latest_ns;
         let level_cutoffs = cutoffs.by_level.as_ref().filter(cuts_chunk).cloned();
         if !info.times.overlaps(&(cutoff_ns.max(window.time_ns.start)..window.time_ns.end)) {
@@ -156,7 +164,10 @@ impl ChunkSelector {
 
         let mut deletions = Vec::new();
         for deletion in self.deletions.after(epoch).iter().filter(|each| each.may_affect(info)) {
-            if deletion.filter.is_empty() && info.times.is_within(&deletion.request.time_ns) {
+            if deletion.filter.is_empty()
+                && info.times.is_within(&deletion.request.time_ns)
+                && deletion.selector.test(&stream.labels) == StreamMatch::Everything
+            {
                 return None;
             }
             deletions.push(Arc::clone(deletion));
@@ -172,7 +183,10 @@ impl ChunkSelector {
             excluded = Some(Arc::clone(positions));
         }
 
-        let mask = ChunkMask { cutoff_ns, level_cutoffs, deletions, excluded };
+        let needs_labels = is_undecided || !deletions.is_empty() && has_demoted(&stream.labels);
+        let demoted = needs_labels.then(|| Arc::clone(stream));
+        let undecided = is_undecided.then(|| Arc::clone(&self.streams));
+        let mask = ChunkMask { cutoff_ns, level_cutoffs, deletions, excluded, demoted, undecided };
         Some(SelectedChunk { index, info: info.clone(), mask })
     }
 
@@ -181,13 +195,19 @@ impl ChunkSelector {
             self.cutoffs.clear();
         }
         let cutoffs = self.cutoffs.entry(stream.id).or_insert_with(|| {
-            self.streams.matches(stream).then(|| {
+            let matched = self.streams.test(&stream.labels);
+            (matched != StreamMatch::Nothing).then(|| {
                 let longest_ns = self.config.retention_ns(stream);
-                let differ = self.config.level_rules_hash.is_some()
-                    && self.config.least_retention_ns(stream) < longest_ns;
+                let differ =
+                    self.config.has_rules() && self.config.least_retention_ns(stream) < longest_ns;
                 let by_level =
                     differ.then(|| LevelCutoffs::new(&self.config, stream, self.now_ns).into());
-                StreamCutoffs { earliest_ns: cutoff_ns(self.now_ns, longest_ns), by_level }
+                let earliest_ns = cutoff_ns(self.now_ns, longest_ns);
+                StreamCutoffs {
+                    earliest_ns,
+                    by_level,
+                    is_undecided: matched == StreamMatch::ByEntry,
+                }
             })
         });
         cutoffs.as_ref()
@@ -195,24 +215,32 @@ impl ChunkSelector {
 }
 
 impl SelectedChunk {
-    /// Returns whether neither retention nor a deletion hides an entry.
+    /// Returns whether neither retention, a deletion nor the selector hides an entry.
     pub(crate) fn is_intact(&self) -> bool {
         self.info.times.min_ns >= self.mask.cutoff_ns
             && self.mask.level_cutoffs.is_none()
             && self.mask.deletions.is_empty()
+            && self.mask.undecided.is_none()
     }
 }
 
 impl ChunkMask {
-    /// Returns whether an entry has expired or was deleted.
+    /// Returns whether an entry has expired, was deleted, or is not selected.
     #[inline]
     pub(crate) fn hides(&self, entry: &LogEntry<'_>) -> bool {
         entry.time_ns < self.cutoff_ns
             || self.level_cutoffs.as_ref().is_some_and(|levels| levels.has_expired(entry))
+            || self.undecided.as_ref().is_some_and(|selector| !self.is_selected(selector, entry))
             || self.deletions.iter().any(|deletion| {
                 deletion.request.time_ns.contains(&entry.time_ns)
                     && deletion.filter.matches(entry.text)
+                    && self.is_selected(&deletion.selector, entry)
             })
+    }
+
+    /// `selector` must be one that may select the chunk's stream.
+    fn is_selected(&self, selector: &StreamSelector, entry: &LogEntry<'_>) -> bool {
+        self.demoted.as_ref().is_none_or(|stream| selector.selects(&stream.labels, entry.metadata))
     }
 
     pub(crate) fn needs_text(&self) -> bool {

@@ -144,7 +144,7 @@ impl<'a> IndexPage<'a> {
         let mut rest = varint::take_bytes(input)?;
         while !rest.is_empty() {
             let encoded = LogStream::take_encoded(&mut rest)?;
-            streams.push(if selector.matches_encoded(encoded)? {
+            streams.push(if selector.may_select_encoded(encoded)? {
                 known.decode(encoded)?
             } else {
                 Arc::clone(&unselected)

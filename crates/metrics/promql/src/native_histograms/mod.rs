@@ -206,7 +206,7 @@ impl Evaluation<'_> {
     /// Returns whether the selector that was last refused has floats too. It may have them only in another piece or run.
     fn was_mixed(&self) -> Result<bool, QueryError> {
         let Some(matchers) = lock(&self.histograms.unmixed).clone() else { return Ok(true) };
-        let matchers = &with_empty_part(&self.scope.narrow(&matchers), MatchOp::Equal);
+        let matchers = &with_empty_part(&self.narrow(&matchers), MatchOp::Equal);
         let limits = self.limits.store();
 
         let selection = PeerSelection {

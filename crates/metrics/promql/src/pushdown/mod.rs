@@ -59,12 +59,8 @@ impl Evaluation<'_> {
         };
 
         // As for samples, peers get the scope as ordinary matchers.
-        let question = StepsQuestion::new(
-            self.scope.narrow(matchers).into_owned(),
-            leaf,
-            grouping,
-            self.audience,
-        );
+        let question =
+            StepsQuestion::new(self.narrow(matchers).into_owned(), leaf, grouping, self.audience);
         peers.warn_of_losses(leaf.time_range(), self.store);
 
         let held = self.meter.memory.held();
@@ -230,11 +226,11 @@ impl Evaluation<'_> {
         leaf: &LeafReduction,
         parts: Vec<SelectedPart>,
     ) -> Result<StepsPage, QueryError> {
-        let owners = parts.iter().map(owner_of).collect();
-        let instances = parts
-            .iter()
-            .map(|part| part.label(0, "instance").unwrap_or_default().to_owned())
-            .collect();
+        // A host has a part for each set of labels that it has had.
+        let firsts = || parts.chunk_by(|a, b| a.source_key() == b.source_key()).map(|all| &all[0]);
+        let owners = firsts().map(owner_of).collect();
+        let instances =
+            firsts().map(|part| part.label(0, "instance").unwrap_or_default().to_owned()).collect();
         let series_count = parts.iter().map(SelectedPart::len).sum();
 
         let steps = 0..leaf.timing.steps.count;
@@ -325,12 +321,15 @@ impl Evaluation<'_> {
             *count += part.spans().map(|span| series_weight(&leaf, span)).sum::<usize>();
             Some(*count)
         });
+        let last_owner =
+            sizes.position(|count| count >= weight_wanted).map(|at| owner_of(&parts[at]));
         let part_count =
-            sizes.position(|count| count >= weight_wanted).map_or(parts.len(), |last| last + 1);
+            parts.partition_point(|part| last_owner.is_none_or(|last| owner_of(part) <= last));
         let next = parts
             .get(part_count)
             .map(|part| PagePlace { first_owner: owner_of(part), weight_wanted });
         parts.truncate(part_count);
+        let has_several_owners = parts.first().map(owner_of) != parts.last().map(owner_of);
 
         match self.compute_page(question, &leaf, parts) {
             Ok(mut page) if self.store.warnings().is_empty() && self.store.notices().is_empty() => {
@@ -338,7 +337,7 @@ impl Evaluation<'_> {
                 Some(page)
             }
             // The asker waits only briefly for a sign of life, so it is told to ask for less.
-            Err(QueryError::Timeout { .. }) if part_count > 1 => {
+            Err(QueryError::Timeout { .. }) if has_several_owners => {
                 let next =
                     Some(PagePlace { first_owner, weight_wanted: weight_wanted / SHRINK_FACTOR });
                 Some(StepsPage { head: PageHead { next, ..PageHead::default() }, rows: Vec::new() })

@@ -7,7 +7,7 @@ use crate::statistics::differ;
 use crate::summaries::MomentsSummary;
 use crate::value::{Sample, seconds};
 use std::ops::Range;
-use strobe_store::TimeRange;
+use strobe_store::{CounterCourse, TimeRange};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A rollup row with at least one sample, placed in time.
@@ -34,6 +34,8 @@ pub(crate) struct EstimatedRow {
     pub(super) max: f64,
     pub(super) sum: f64,
     pub(super) last: f64,
+    /// Set if it is known to have fallen between its samples.
+    pub(super) course: Option<CounterCourse>,
 }
 
 /// Consecutive samples of one row.
@@ -44,22 +46,25 @@ pub(crate) struct RowSlice<'a> {
     pub(crate) last: i64,
 }
 
-/// A reset of a counter between two samples.
+/// The resets of a counter that are placed between two samples.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CounterReset {
     /// The number of the sample after it, counted through all rows.
     pub(super) index: i64,
-    /// The value that the counter had reached.
+    /// The sum of the values that the counter had reached.
     pub(super) lost: f64,
+    pub(super) count: i64,
 }
 
-/// How a counter moves within a row: at a constant rate, with at most one reset.
-struct CounterCourse {
+/// How a counter moves within a row: at a constant rate.
+#[derive(Clone, Copy)]
+struct EstimatedCourse {
     first: f64,
     /// Its increase from the first sample to the last.
     rise: f64,
-    /// The first sample after the reset.
-    reset_at: Option<i64>,
+    resets: i64,
+    /// The sum of the values that it had reached before them.
+    lost: f64,
 }
 
 /// The samples in which a series of two values, such as `up`, has the one that it neither begins nor ends with.
@@ -121,19 +126,36 @@ impl EstimatedRow {
         if sample == self.count - 1 {
             return self.last;
         }
-        let CounterCourse { first, rise, reset_at } = self.counter_course();
-        let value = first + rise * self.progress(sample);
-        if reset_at.is_some_and(|at| sample >= at) { value - self.max } else { value }
+        let course = self.counter_course();
+        let passed = self.resets_inside(course).filter(|it| it.index <= self.first_index + sample);
+        course.first + course.rise * self.progress(sample) - passed.map(|it| it.lost).sum::<f64>()
     }
 
     /// Returns the resets before its first sample and inside it.
     pub(super) fn resets(&self) -> impl Iterator<Item = CounterReset> + use<> {
-        let CounterCourse { first, reset_at, .. } = self.counter_course();
-        let at_start = self.before.filter(|before| first < *before);
-        let at_start = at_start.map(|lost| CounterReset { index: self.first_index, lost });
-        let inside =
-            reset_at.map(|at| CounterReset { index: self.first_index + at, lost: self.max });
-        at_start.into_iter().chain(inside)
+        let course = self.counter_course();
+        let at_start = self.before.filter(|before| course.first < *before);
+        let at_start =
+            at_start.map(|lost| CounterReset { index: self.first_index, lost, count: 1 });
+        at_start.into_iter().chain(self.resets_inside(course))
+    }
+
+    /// Takes all resets for equally high, and places each where the counter reaches that height.
+    fn resets_inside(&self, course: EstimatedCourse) -> impl Iterator<Item = CounterReset> + use<> {
+        let EstimatedCourse { first, rise, resets, lost } = course;
+        let Self { first_index, count, .. } = *self;
+        let places = resets.min(RESET_PLACES_MAX);
+        (1..=places).map(move |place| {
+            let [before, through] = [place - 1, place].map(|place| resets * place / places);
+            let lost_by = |passed: i64| lost * float(passed) / float(resets);
+            let below_peak = ((lost_by(through) - first) / rise * float(count - 1)).floor();
+            let sample = rounded(below_peak).saturating_add(1).min(count - 1).max(1);
+            CounterReset {
+                index: first_index + sample,
+                lost: lost_by(through) - lost_by(before),
+                count: through - before,
+            }
+        })
     }
 
     pub(crate) fn has_reset(&self) -> bool {
@@ -142,7 +164,7 @@ impl EstimatedRow {
 
     /// Returns how much a counter has increased since the row before, or else since its first sample.
     pub(crate) fn increase(&self) -> f64 {
-        let CounterCourse { first, rise, .. } = self.counter_course();
+        let EstimatedCourse { first, rise, .. } = self.counter_course();
         rise + self.before.map_or(0.0, |before| if first < before { first } else { first - before })
     }
 
@@ -162,10 +184,20 @@ impl EstimatedRow {
         at_start.then_some(0).into_iter().chain((1..=inside).map(place))
     }
 
-    fn counter_course(&self) -> CounterCourse {
+    fn counter_course(&self) -> EstimatedCourse {
+        if let Some(CounterCourse { first, resets, lost, .. }) = self.course {
+            let resets = rounded(resets).clamp(1, self.count - 1);
+            return EstimatedCourse { first, rise: self.last + lost - first, resets, lost };
+        }
+
         // A counter that ends below its maximum was reset after it. Otherwise it began at its minimum.
         if self.max <= self.last || self.last.is_nan() {
-            return CounterCourse { first: self.min, rise: self.last - self.min, reset_at: None };
+            return EstimatedCourse {
+                first: self.min,
+                rise: self.last - self.min,
+                resets: 0,
+                lost: 0.0,
+            };
         }
 
         let first = match self.before.filter(|before| *before <= self.max) {
@@ -175,10 +207,7 @@ impl EstimatedRow {
             }
             None => self.min,
         };
-        let rise = self.max - first + self.last;
-        let below_peak = ((self.max - first) / rise * float(self.count - 1)).floor();
-        let reset_at = rounded(below_peak).saturating_add(1).min(self.count - 1).max(1);
-        CounterCourse { first, rise, reset_at: Some(reset_at) }
+        EstimatedCourse { first, rise: self.max - first + self.last, resets: 1, lost: self.max }
     }
 
     /// Returns the most likely value of the first sample, among those that the series is known to have had.
@@ -326,5 +355,7 @@ impl RowSlice<'_> {
     }
 }
 
+/// A row lists its resets in at most so many groups, which bounds the memory for a series that always falls.
+const RESET_PLACES_MAX: i64 = 12;
 /// How far from a whole number of samples the rounding of a sum may lead.
 const WHOLE_TOLERANCE: f64 = 1e-6;

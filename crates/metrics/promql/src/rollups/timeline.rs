@@ -117,7 +117,7 @@ impl RowTimeline {
 impl RowNeighbours<'_> {
     /// `earlier` is the last row before this one that has samples.
     fn estimate(self, earlier: Option<&EstimatedRow>) -> EstimatedRow {
-        let RollupRow { end_ms, min, max, sum, first_ms, last_ms, .. } = *self.row;
+        let RollupRow { end_ms, min, max, sum, first_ms, last_ms, course, .. } = *self.row;
         let count = sample_count(self.row);
         let bounds = self.bounds();
 
@@ -133,7 +133,7 @@ impl RowNeighbours<'_> {
         // A stale marker has taken the place of the last value. A series that has fallen has probably ended low.
         let before = earlier.map(|row| row.last);
         let has_fallen = before.is_some_and(|before| min < before && before <= max);
-        let last = match self.row.last {
+        let last = match course.map_or(self.row.last, |course| course.last) {
             last if !is_absent(last) => last,
             _ if has_fallen => min,
             _ => max,
@@ -153,6 +153,7 @@ impl RowNeighbours<'_> {
             max,
             sum,
             last,
+            course: course.filter(|_| count > 1),
         }
     }
 

@@ -194,7 +194,7 @@ impl<'a> RollupWindow<'a> {
     /// Returns how often the value has fallen at least.
     pub(crate) fn resets(&self) -> f64 {
         let SampleSpan { first, last } = self.at_least_one();
-        count(self.timeline.resets_between(first, last).len())
+        float(self.timeline.resets_between(first, last).iter().map(|reset| reset.count).sum())
     }
 
     fn at_least_one(&self) -> SampleSpan {

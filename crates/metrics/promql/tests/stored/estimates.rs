@@ -59,6 +59,7 @@ fn pushed_series() -> Vec<RemoteSeries> {
     let mut all = vec![
         series("requests_total", "a", counter(15_000, 6 * HOUR)),
         series("requests_total", "b", counter(60_000, 50 * HOUR)),
+        series("crashing_total", "a", counter(15_000, 10 * MINUTE)),
         series("level", "a", scrapes().map(|time_ms| (time_ms, level(time_ms))).collect()),
         series("state", "a", scrapes().map(|time_ms| (time_ms, state(time_ms))).collect()),
         series(
@@ -180,6 +181,22 @@ fn ask(
     let infos =
         engine.notes().into_iter().filter(|note| note.starts_with("approximated")).collect();
     Ok(Answer { points, infos })
+}
+
+#[test]
+fn a_counter_that_restarts_within_rows_is_exact_over_whole_rows() {
+    let twins = Twins::new("resets");
+    for start_ms in [IN_HOURS, IN_MINUTES] {
+        for text in ["increase", "rate", "resets"].map(|name| format!("{name}(crashing_total[6h])"))
+        {
+            let [raw, aged] = twins.ask(&text, start_ms, start_ms + 12 * HOUR, HOUR);
+            assert_eq!(raw.points.len(), 13);
+            for (point, wanted) in &raw.points {
+                let found = aged.points[point];
+                assert!((found - wanted).abs() <= 1e-9 * wanted, "{text}: {found}, not {wanted}");
+            }
+        }
+    }
 }
 
 /// Where only rollups are left, all functions need a value, also for short windows and those off the minute.

@@ -12,6 +12,7 @@ mod fixtures;
 mod handover;
 mod outages;
 mod pushdown;
+mod relabelled;
 mod result_cache;
 mod rollups;
 mod scopes;

@@ -29,7 +29,7 @@ fn compare_under_trouble(version: PromQlVersion) {
     for seed in 0..seeds {
         println!("seed {seed}");
         let mut world = TwoStores::new(&format!("equal-{version:?}"), seed);
-        world.engine = world.engine.clone().with_version(version);
+        world.engine = world.engine.clone().with_version(version).ignoring_label_history();
         world.has_trouble = true;
         let interval_s = [15, 2, 35][usize::try_from(seed % 3).unwrap()];
         let rules = rules(&mut world, interval_s);

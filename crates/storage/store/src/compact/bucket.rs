@@ -1,5 +1,7 @@
 //! What a rollup keeps of one series for one step, and how a row records which step that is.
 
+use super::course::{CounterCourse, TimedCourse};
+use crate::TimeRange;
 use strobe_wire::schema::STALE;
 
 /// min, max, sum, count, last of the samples of one step.
@@ -13,6 +15,7 @@ pub(crate) struct RollupBucket {
     pub(crate) first_ms: i64,
     /// It adds up rows of two stores that may have had the same sample.
     pub(crate) may_repeat: bool,
+    pub(crate) course: TimedCourse,
 }
 
 impl RollupBucket {
@@ -22,6 +25,7 @@ impl RollupBucket {
         is_timed: false,
         first_ms: i64::MAX,
         may_repeat: false,
+        course: TimedCourse::EMPTY,
     };
 
     pub(crate) fn is_some(&self) -> bool {
@@ -33,6 +37,7 @@ impl RollupBucket {
         // A stale marker ends the series, but is no value to count or to sum.
         if value.to_bits() != STALE {
             self.first_ms = self.first_ms.min(time_ms);
+            self.course.add(&TimedCourse::of_sample(time_ms, value));
             for (field, number) in [(MIN, value), (MAX, value), (SUM, value), (COUNT, 1.0)] {
                 self.merge(time_ms, field, number);
             }
@@ -83,6 +88,26 @@ impl RollupBucket {
         }
     }
 
+    /// Gives a row whose fields have been read its course. `span` has the times of its samples.
+    pub(crate) fn set_course(&mut self, stored: Option<CounterCourse>, span: TimeRange) {
+        let [min, max, _, count, last] = self.fields;
+        if count > 0.0 {
+            let course = stored.unwrap_or_else(|| CounterCourse::of_extremes(min, max, last));
+            self.course = TimedCourse::new(course, span);
+        }
+    }
+
+    /// Takes back the sum and the count of a row that is about to be added in a newer form.
+    pub(crate) fn subtract(&mut self, row: &Self) {
+        // An infinite sum stays so, whereas subtracting it would give NaN.
+        for field in [SUM, COUNT].into_iter().filter(|field| row.fields[*field].is_finite()) {
+            self.fields[field] -= row.fields[field];
+        }
+        if self.fields[COUNT] < 1.0 {
+            self.course = TimedCourse::EMPTY;
+        }
+    }
+
     /// Corrects the bucket of a single sample that was added more than once.
     pub(crate) fn count_once(&mut self) {
         if 1.0 < self.fields[COUNT] {
@@ -123,6 +148,7 @@ impl RollupBucket {
     pub(crate) fn absorb(&mut self, time_ms: i64, row: &Self) {
         self.first_ms = self.first_ms.min(row.first_ms);
         self.may_repeat |= row.may_repeat;
+        self.course.add(&row.course);
         for (field, value) in row.fields.iter().enumerate() {
             match row.last_sample_ms().filter(|_| field == LAST) {
                 Some(sample_ms) => self.merge_last(sample_ms, *value),

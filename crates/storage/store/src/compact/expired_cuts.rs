@@ -43,10 +43,21 @@ pub(super) fn update(dir: &Path, new: Option<SealCut>, wal_oldest: u64) -> Resul
         return Ok(());
     }
 
+    write(dir, &format(&cuts))
+}
+
+/// Returns the text of a file with these cuts.
+pub(crate) fn format(cuts: &[SealCut]) -> String {
     let lines: Vec<_> =
         cuts.iter().map(|cut| format!("{} {}\n", cut.cut_ms, cut.wal_through)).collect();
+    lines.concat()
+}
+
+/// Replaces the file in `dir`, which is created if need be.
+pub(crate) fn write(dir: &Path, text: &str) -> Result<(), StoreError> {
+    std::fs::create_dir_all(dir).map_err(io_error("create", dir))?;
     let (part, path) = (dir.join("cuts.part"), dir.join(FILE_NAME));
-    disk::replace(&path, &part, lines.concat().as_bytes()).map_err(io_error("write", &part))?;
+    disk::replace(&path, &part, text.as_bytes()).map_err(io_error("write", &part))?;
     disk::sync_dir(dir).map_err(io_error("sync", dir))
 }
 

@@ -188,7 +188,13 @@ impl RewriteJob {
                 continue;
             };
 
-            let mut section = SectionRewrite::new(first, &self.deletions, self.from_ms, shared)?;
+            let mut section = SectionRewrite::new(
+                first,
+                &self.deletions,
+                self.newest.number,
+                self.from_ms,
+                shared,
+            )?;
             while work < WORK_PER_STEP && !self.blocks.is_empty() {
                 work +=
                     section.write_next(&mut self.blocks, self.inputs.len() > 1, &mut self.out)?;

@@ -3,7 +3,9 @@
 //! A block keeps its times even if all its values are deleted, because the progress of rollups and the start of each
 //! level are inferred from those.
 
-use super::bucket::ROLLUP_FIELDS;
+use super::bucket::decode_step;
+use super::edge_rows::EdgeSamples;
+use super::layout::RollupLayout;
 use super::level::step_end;
 use crate::block::encode::{BlockContent, LEVEL_SEALED, encode_spanning};
 use crate::block::{Block, GROUP_COLUMNS, RowTable, Sample, TimedColumn};
@@ -13,7 +15,7 @@ use crate::segment::sample_times::SampleTimes;
 use crate::segment::stored_block::StoredBlock;
 use crate::state::StoreState;
 use crate::{DecodeError, StoreError, TimeRange};
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use strobe_wire::schema::{ColumnKind, Labels, STALE, Schema};
 
@@ -24,6 +26,9 @@ pub(super) struct SectionRewrite {
     step_ms: i64,
     /// One for each series.
     deleted: Vec<DeletedTimes>,
+    edges: EdgeSamples,
+    /// The series and times of the rollup rows that have kept a part of their samples.
+    trimmed_rows: BTreeSet<(usize, i64)>,
     pub(super) has_deleted: bool,
     /// Earlier samples are left out. Only a raw block can begin before it.
     from_ms: i64,
@@ -39,19 +44,27 @@ impl SectionRewrite {
     pub(super) fn new(
         block: &StoredBlock,
         deletions: &DeletionList,
+        newest_number: u64,
         from_ms: i64,
         shared: &StoreState,
     ) -> Result<Self, StoreError> {
         let unknown = || block.corrupt("the names of its series are unknown".to_owned());
         let source = shared.known_source(block.entry.source).ok_or_else(unknown)?;
         let schema = shared.schema_of(&source, block.entry.schema).ok_or_else(unknown)?;
-        let labels = Arc::clone(&source.read().labels);
-        let deleted = deletions.of_columns(&schema, &labels);
+        let labels = source.read().stored_labels();
+        let mut deleted = deletions.of_columns(&schema, &source);
+
+        // What a purge has left of a row may outlive its raw samples.
+        if block.segment.step_ms != 0 {
+            deleted.iter_mut().for_each(|times| times.skip_purged(newest_number));
+        }
         Ok(Self {
             labels,
             schema,
             step_ms: block.segment.step_ms.into(),
             deleted,
+            edges: EdgeSamples::new(block, shared),
+            trimmed_rows: BTreeSet::new(),
             has_deleted: false,
             from_ms,
         })
@@ -93,7 +106,7 @@ impl SectionRewrite {
                 blocks.pop_front();
             }
             work = rows * first.columns;
-            bytes = self.encode(&first, joined, span);
+            bytes = self.encode(&first, joined, span)?;
         }
 
         out.write_block(&self.labels, &self.schema, &bytes)?;
@@ -105,7 +118,12 @@ impl SectionRewrite {
         Ok(work + BLOCK_WORK)
     }
 
-    fn encode(&mut self, first: &Block<'_>, joined: JoinedSamples, span: TimeRange) -> Vec<u8> {
+    fn encode(
+        &mut self,
+        first: &Block<'_>,
+        joined: JoinedSamples,
+        span: TimeRange,
+    ) -> Result<Vec<u8>, StoreError> {
         let kinds = match self.step_ms {
             0 => self.schema.columns.iter().map(|column| column.kind).collect(),
             _ => vec![ColumnKind::Float; first.columns],
@@ -113,11 +131,14 @@ impl SectionRewrite {
         let encode = |content: BlockContent<'_>| {
             encode_spanning(&first.meta, content, &kinds, LEVEL_SEALED, span)
         };
-        match joined {
+        Ok(match joined {
             JoinedSamples::Rows(mut rows) => {
                 rows.sort();
                 let mut rows = rows.split_off(rows.times.partition_point(|ms| *ms < self.from_ms));
-                self.delete_from_rows(&mut rows);
+                match self.step_ms {
+                    0 => self.delete_samples(&mut rows),
+                    _ => self.delete_from_rollups(&mut rows)?,
+                }
                 encode(BlockContent::Rows(&rows))
             }
             JoinedSamples::OwnTimes(columns) => {
@@ -127,19 +148,49 @@ impl SectionRewrite {
                     .map(|(at, samples)| self.sorted_column(at, samples));
                 encode(BlockContent::OwnTimes(&columns.collect::<Vec<_>>()))
             }
-        }
+        })
     }
 
-    fn delete_from_rows(&mut self, rows: &mut RowTable) {
-        let fields = if self.step_ms == 0 { 1 } else { ROLLUP_FIELDS };
+    fn delete_samples(&mut self, rows: &mut RowTable) {
         for (series, deleted) in self.deleted.iter().enumerate().filter(|(_, it)| !it.is_empty()) {
             for row in 0..rows.len() {
-                if deleted.contains(rows.times[row], self.step_ms) {
-                    (series * fields..(series + 1) * fields)
-                        .for_each(|at| self.has_deleted |= rows.unset(row, at));
+                if deleted.contains(rows.times[row], 0) {
+                    self.has_deleted |= rows.unset(row, series);
                 }
             }
         }
+    }
+
+    fn delete_from_rollups(&mut self, rows: &mut RowTable) -> Result<(), StoreError> {
+        let layout = RollupLayout::new(self.deleted.len(), rows.columns);
+        for (series, deleted) in self.deleted.iter().enumerate().filter(|(_, it)| !it.is_empty()) {
+            for row in 0..rows.len() {
+                let tag = layout.tags(series).and_then(|column| rows.value(row, column));
+                let step_ms = tag.map(|raw| decode_step(f64::from_bits(raw))).filter(|ms| *ms > 0);
+                let end_ms = rows.times[row];
+                let span = TimeRange::new(end_ms - step_ms.unwrap_or(self.step_ms) + 1, end_ms);
+                if !deleted.overlaps(span, 0) {
+                    continue;
+                }
+
+                let left = self.edges.remaining_row(&self.schema, series, span, deleted)?;
+                let course = left.course.with_resets().into_iter().flat_map(|it| it.fields());
+                let mut values = left.fields.into_iter().chain(course).filter(|_| left.is_some());
+                for column in layout.fields(series).chain(layout.course(series)) {
+                    let before = rows.value(row, column);
+                    let after = values.next().filter(|_| before.is_some()).map(f64::to_bits);
+                    self.has_deleted |= before != after;
+                    match after {
+                        Some(raw) => rows.set(row, column, raw),
+                        None => _ = rows.unset(row, column),
+                    }
+                }
+                if left.is_some() {
+                    self.trimmed_rows.insert((series, end_ms));
+                }
+            }
+        }
+        Ok(())
     }
 
     fn sorted_column(&mut self, column: usize, mut samples: Vec<Sample<u64>>) -> TimedColumn {
@@ -162,8 +213,12 @@ impl SectionRewrite {
     fn remaining_times(&self, times: &SampleTimes) -> SampleTimes {
         // Only times that were pushed can be encoded, so they are copied even if none is deleted.
         let mut remaining = SampleTimes::default();
-        for (column, deleted) in times.columns().iter().zip(&self.deleted) {
-            let stays = |time: &i64| !deleted.contains(step_end(*time, self.step_ms), self.step_ms);
+        for (series, (column, deleted)) in times.columns().iter().zip(&self.deleted).enumerate() {
+            let stays = |time: &i64| {
+                let row = (series, step_end(*time, self.step_ms));
+                let step_ms = if self.trimmed_rows.contains(&row) { 0 } else { self.step_ms };
+                !deleted.contains(*time, step_ms)
+            };
             remaining.push(column.iter().copied().filter(stays).collect());
         }
         remaining

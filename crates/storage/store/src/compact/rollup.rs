@@ -1,7 +1,7 @@
 //! Computes rollups, the summaries that outlive raw samples.
 //!
 //! A rollup block has five float columns for each column of the schema (min, max, sum, count, last) and a
-//! row for each step. The row at `T` covers the samples in `(T - step, T]`: its last value is what an
+//! row for each step; [`super::layout`] has its other columns. The row at `T` covers the samples in `(T - step, T]`: its last value is what an
 //! instant selector finds at `T`, and `n` rows make an exact window. A stale marker counts only as a last
 //! value. Minutes are made from raw samples an hour at a time, and hours from minutes a day at a time, from
 //! sealed segments only, a few sections per tick.
@@ -45,6 +45,7 @@ use crate::{StoreError, TimeRange};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use strobe_wire::schema::{ColumnKind, Labels, Schema};
 
 /// A running rollup of one window, and of the late rows of earlier ones. Call [`Self::step`] until it
@@ -273,6 +274,7 @@ impl RollupJob {
             counted: &self.counted,
             recomputed: is_whole.then_some(work.schema),
             is_coverage_forgotten: self.is_restoring,
+            keeps_resets: !shared.spare.has_older_peers.load(Ordering::Relaxed),
         };
         Ok(input.roll(&versions))
     }
@@ -383,7 +385,7 @@ fn queue_windows(
         for start_ms in late.chain(is_due.then_some(due.start_ms)) {
             out.push(RollupWindow {
                 source: Arc::clone(source),
-                labels: Arc::clone(&state.labels),
+                labels: state.stored_labels(),
                 schema: id,
                 start_ms,
             });

@@ -1,8 +1,10 @@
 //! Computes the rollup of one section and one window from blocks.
 
-use super::bucket::{COUNT, LAST, ROLLUP_FIELDS, SUM, decode_step};
+use super::bucket::{LAST, ROLLUP_FIELDS, RollupBucket, decode_step};
 use super::counted_samples::CountedSamples;
+use super::course::{COURSE_FIELDS, CounterCourse};
 use super::coverage::FrameCoverage;
+use super::layout::RollupLayout;
 use super::level::RollupLevel;
 use super::rollup_rows::RollupRows;
 use crate::block::{Block, ColumnGroup, GROUP_COLUMNS, RowTable, Sample};
@@ -11,6 +13,7 @@ use crate::segment::stored_block::StoredBlock;
 use crate::write::section::is_remote_schema;
 use crate::{DecodeError, TimeRange};
 use std::collections::BTreeMap;
+use std::ops::Range;
 use strobe_wire::schema::{STALE, Schema};
 
 /// One section's window, and what goes into its rollup.
@@ -29,6 +32,8 @@ pub(super) struct RollupInput<'a> {
     pub(super) recomputed: Option<u64>,
     /// Whether the window is too old for `coverage` to say that a step is not whole.
     pub(super) is_coverage_forgotten: bool,
+    /// Whether every broker can read the resets of counters.
+    pub(super) keeps_resets: bool,
 }
 
 /// The content of a rollup block.
@@ -47,6 +52,14 @@ pub(super) struct OpenedBlock<'a> {
     sample_times: Option<SampleTimes>,
 }
 
+/// Reads a block's columns in their order, with one group in memory.
+struct ColumnCursor<'a> {
+    block: &'a OpenedBlock<'a>,
+    bounds: TimeRange,
+    index: Option<usize>,
+    group: [Vec<Sample<u64>>; GROUP_COLUMNS],
+}
+
 /// Whether a rollup block's rows are added or taken back.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum RowEffect {
@@ -59,23 +72,21 @@ impl RollupInput<'_> {
     /// none if the input is complete.
     pub(super) fn roll(&self, versions: &[StoredBlock]) -> RollupOutput {
         let open = |index: usize| OpenedBlock::new(versions.get(index)?, self.schema);
-        let Some(newest) = open(0) else { return self.build(None, None, true) };
-        if newest.sample_times.is_some() {
-            return self.build(Some(&newest), Some(&newest), true);
-        }
+        let Some(newest) = open(0) else { return self.build(None, None, true, self.keeps_resets) };
 
         // Without times, single repeats cannot be told. But if adding this input to a version gives the next one
         // bit for bit, that one has counted the same input, and is passed over. This undoes earlier repeats too.
-        let mut output = None;
-        for index in 0..versions.len() {
-            let Some(version) = open(index) else { break };
-            let again = self.build(Some(&newest), open(index + 1).as_ref(), true);
-            if again.rows != self.build(Some(&newest), Some(&version), false).rows {
-                break;
-            }
-            output = Some(again);
+        let fields_of = |base: Option<OpenedBlock<'_>>, has_input| {
+            self.build(Some(&newest), base.as_ref(), has_input, false).rows
+        };
+        let mut base = 0;
+        while newest.sample_times.is_none()
+            && let Some(version) = open(base)
+            && fields_of(open(base + 1), true) == fields_of(Some(version), false)
+        {
+            base += 1;
         }
-        output.unwrap_or_else(|| self.build(Some(&newest), Some(&newest), true))
+        self.build(Some(&newest), open(base).as_ref(), true, self.keeps_resets)
     }
 
     /// Returns the rows of `base`, with or without the input. `newest` tells which steps are whole.
@@ -84,6 +95,7 @@ impl RollupInput<'_> {
         newest: Option<&OpenedBlock<'_>>,
         base: Option<&OpenedBlock<'_>>,
         has_input: bool,
+        keeps_resets: bool,
     ) -> RollupOutput {
         let mut rows = RollupRows::new(self.level, self.start_ms, self.schema, self.coverage);
         let is_raw = self.level.input_step_ms == 0;
@@ -97,6 +109,9 @@ impl RollupInput<'_> {
         finer.clone().for_each(&mut declare);
         if self.is_coverage_forgotten {
             rows.untag_finer_steps();
+        }
+        if !keeps_resets {
+            rows.omit_resets();
         }
 
         base.into_iter().for_each(|block| self.merge_rows(block, RowEffect::Add, &mut rows));
@@ -155,28 +170,26 @@ impl RollupInput<'_> {
     }
 
     fn merge_rows(&self, block: &OpenedBlock<'_>, effect: RowEffect, rows: &mut RollupRows) {
-        let columns = self.schema.columns.len() * ROLLUP_FIELDS;
-        for index in 0..columns.div_ceil(GROUP_COLUMNS) {
-            let mut group = [const { Vec::new() }; GROUP_COLUMNS];
-            block.read_group(index, self.bounds(), &mut group);
+        let layout = RollupLayout::new(self.schema.columns.len(), block.block.columns);
+        let [mut fields, mut courses] = [(); 2].map(|()| ColumnCursor::new(block, self.bounds()));
+        for series in 0..self.schema.columns.len() {
+            let mut stored_courses = courses.rows::<COURSE_FIELDS>(layout.course(series));
+            for (time_ms, values) in fields.rows::<ROLLUP_FIELDS>(layout.fields(series)) {
+                let step_ms = block.step(time_ms);
+                let span = block.sample_span(series, time_ms);
+                let last_ms = if values[LAST].to_bits() == STALE { time_ms } else { span.end_ms };
 
-            for (column, samples) in (index * GROUP_COLUMNS..columns).zip(&group) {
-                let series = column / ROLLUP_FIELDS;
-                let field = column % ROLLUP_FIELDS;
-                for &Sample { time_ms, value: raw } in samples {
-                    let bucket = rows.row(series, time_ms, block.step(time_ms));
-                    let value = f64::from_bits(raw);
-                    match (effect, field) {
-                        (RowEffect::Add, LAST) if raw != STALE => {
-                            bucket.merge(block.last_sample_ms(series, time_ms), LAST, value);
-                        }
-                        (RowEffect::Add, _) => bucket.merge(time_ms, field, value),
-                        // An infinite sum stays so, whereas subtracting it would give NaN.
-                        (RowEffect::Subtract, SUM | COUNT) if value.is_finite() => {
-                            bucket.merge(time_ms, field, -value);
-                        }
-                        (RowEffect::Subtract, _) => {}
-                    }
+                let mut row = RollupBucket::EMPTY;
+                for (field, value) in values.into_iter().enumerate() {
+                    row.merge(last_ms, field, value);
+                }
+                let course = stored_courses.remove(&time_ms).map(CounterCourse::from_fields);
+                row.set_course(course, span);
+
+                let bucket = rows.row(series, time_ms, step_ms);
+                match effect {
+                    RowEffect::Add => bucket.absorb(last_ms, &row),
+                    RowEffect::Subtract => bucket.subtract(&row),
                 }
             }
         }
@@ -202,12 +215,11 @@ impl<'a> OpenedBlock<'a> {
         let (times, valid) = (block.times()?, block.validity()?);
         let is_rollup = block.meta.step_ms != 0;
 
-        // The steps are in one extra column, which a block of untagged rows does not have.
         let mut steps = BTreeMap::new();
-        let last = schema.columns.len() * ROLLUP_FIELDS;
-        if is_rollup && block.columns == last + 1 {
-            let group = block.group(last / GROUP_COLUMNS)?;
-            block.column(&group, last, &times, &valid, &mut |time, raw| {
+        let tags = RollupLayout::new(schema.columns.len(), block.columns).tags(0);
+        if let Some(tags) = tags.filter(|_| is_rollup) {
+            let group = block.group(tags / GROUP_COLUMNS)?;
+            block.column(&group, tags, &times, &valid, &mut |time, raw| {
                 steps.insert(time, decode_step(f64::from_bits(raw)));
             })?;
         }
@@ -221,10 +233,18 @@ impl<'a> OpenedBlock<'a> {
         self.steps.get(&time_ms).copied().unwrap_or(0)
     }
 
-    /// Returns when the last sample of a row was taken, or else the row's time.
-    fn last_sample_ms(&self, series: usize, row_ms: i64) -> i64 {
+    /// Returns when the first and the last sample of a row were taken, or else the bounds of its step.
+    fn sample_span(&self, series: usize, row_ms: i64) -> TimeRange {
+        let block_step_ms = i64::from(self.block.meta.step_ms);
+        let step_ms = Some(self.step(row_ms)).filter(|ms| *ms > 0).unwrap_or(block_step_ms);
+        let start_ms = row_ms - step_ms + 1;
+
         let times = self.sample_times.as_ref().map_or(&[][..], |times| times.column(series));
-        latest_in_step(times, row_ms, self.block.meta.step_ms.into()).unwrap_or(row_ms)
+        let Some(last_ms) = latest_in_step(times, row_ms, block_step_ms) else {
+            return TimeRange::new(start_ms, row_ms);
+        };
+        let first_ms = times.get(times.partition_point(|ms| *ms < start_ms));
+        TimeRange::new(first_ms.map_or(last_ms, |ms| last_ms.min(*ms)), last_ms)
     }
 
     /// Appends the samples of a column group, as far as they can be read.
@@ -258,5 +278,34 @@ impl<'a> OpenedBlock<'a> {
             let host = self.block.meta.source;
             log::warn!("a block of host {host:032x} could only partly be rolled up: {why}");
         }
+    }
+}
+
+impl<'a> ColumnCursor<'a> {
+    fn new(block: &'a OpenedBlock<'a>, bounds: TimeRange) -> Self {
+        Self { block, bounds, index: None, group: [const { Vec::new() }; GROUP_COLUMNS] }
+    }
+
+    /// Returns the rows that have a value in all of `columns`, by time. Those must follow the ones read before.
+    fn rows<const WIDTH: usize>(&mut self, columns: Range<usize>) -> BTreeMap<i64, [f64; WIDTH]> {
+        let columns: Vec<_> = columns.map(|column| self.take(column)).collect();
+        let row_of = |at: usize, time_ms: i64| {
+            let mut values = [0.0; WIDTH];
+            for (value, column) in values.iter_mut().zip(&columns) {
+                *value = f64::from_bits(column.get(at).filter(|it| it.time_ms == time_ms)?.value);
+            }
+            Some((time_ms, values))
+        };
+        let first = columns.first().into_iter().flatten();
+        first.enumerate().filter_map(|(at, sample)| row_of(at, sample.time_ms)).collect()
+    }
+
+    fn take(&mut self, column: usize) -> Vec<Sample<u64>> {
+        let index = column / GROUP_COLUMNS;
+        if self.index.replace(index) != Some(index) {
+            self.group.iter_mut().for_each(Vec::clear);
+            self.block.read_group(index, self.bounds, &mut self.group);
+        }
+        std::mem::take(&mut self.group[column % GROUP_COLUMNS])
     }
 }

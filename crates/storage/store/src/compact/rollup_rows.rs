@@ -1,7 +1,9 @@
 //! Accumulates the rollup rows of one section in one window.
 
-use super::bucket::{ROLLUP_FIELDS, RollupBucket, encode_step};
+use super::bucket::{RollupBucket, encode_step};
+use super::course::is_counter;
 use super::coverage::FrameCoverage;
+use super::layout::RollupLayout;
 use super::level::RollupLevel;
 use crate::block::{ROWS_MAX, RowTable};
 use crate::write::section::is_remote_schema;
@@ -25,6 +27,8 @@ pub(crate) struct RollupRows {
     level: RollupLevel,
     start_ms: i64,
     columns: usize,
+    /// For each column, whether its resets are stored.
+    counters: Vec<bool>,
     treatments: Vec<StepTreatment>,
     /// One bucket for each step and column, step by step.
     coarse: Vec<RollupBucket>,
@@ -55,7 +59,13 @@ impl RollupRows {
         let columns = schema.columns.len();
         let coarse = vec![RollupBucket::EMPTY; columns * treatments.len()];
         let (finer, discarded) = (BTreeMap::new(), RollupBucket::EMPTY);
-        Self { level, start_ms, columns, treatments, coarse, finer, discarded }
+        let counters = schema.columns.iter().map(is_counter).collect();
+        Self { level, start_ms, columns, counters, treatments, coarse, finer, discarded }
+    }
+
+    /// Has the rows written as version 0.1.3 reads them.
+    pub(crate) fn omit_resets(&mut self) {
+        self.counters.fill(false);
     }
 
     /// Declares an input row that covers `step_ms`, or 0 if it is untagged. Call it before adding its
@@ -103,7 +113,7 @@ impl RollupRows {
         usize::try_from(step).unwrap_or(usize::MAX)
     }
 
-    /// Returns all rows, with the step that each covers in the last column.
+    /// Returns all rows, as [`RollupLayout`] arranges them.
     pub(crate) fn finish(mut self) -> RowTable {
         // If the finer rows do not fit into a block, they are summed up into untagged rows.
         if ROWS_MAX < self.finer.len() + self.treatments.len() {
@@ -144,17 +154,24 @@ impl RollupRows {
             }
         }
 
-        // The column of steps is left out if every row is untagged.
-        let times = all.keys().copied().collect();
-        let mut rows = RowTable::blank(self.columns * ROLLUP_FIELDS + usize::from(has_tags), times);
+        let course_of = |series: usize, bucket: &RollupBucket| {
+            self.counters[series].then(|| bucket.course.with_resets()).flatten()
+        };
+        let mut buckets = all.values().flat_map(|(_, row)| row.iter().enumerate());
+        let has_courses = buckets.any(|(series, bucket)| course_of(series, bucket).is_some());
+        let layout = RollupLayout::stored(self.columns, has_tags, has_courses);
+
+        let mut rows = RowTable::blank(layout.column_count(), all.keys().copied().collect());
         for (at, (step_ms, row)) in all.into_values().enumerate() {
-            for (column, bucket) in row.iter().enumerate().filter(|(_, bucket)| bucket.is_some()) {
-                for (field, number) in bucket.fields.iter().enumerate() {
-                    rows.set(at, column * ROLLUP_FIELDS + field, number.to_bits());
+            for (series, bucket) in row.iter().enumerate().filter(|(_, bucket)| bucket.is_some()) {
+                let course = course_of(series, bucket).into_iter().flat_map(|it| it.fields());
+                let fields = layout.fields(series).zip(bucket.fields);
+                for (column, number) in fields.chain(layout.course(series).zip(course)) {
+                    rows.set(at, column, number.to_bits());
                 }
             }
-            if has_tags {
-                rows.set(at, self.columns * ROLLUP_FIELDS, encode_step(step_ms).to_bits());
+            if let Some(column) = layout.tags(0) {
+                rows.set(at, column, encode_step(step_ms).to_bits());
             }
         }
         rows

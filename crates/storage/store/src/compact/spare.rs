@@ -50,6 +50,17 @@ impl Store {
         self.shared.spare.is_standalone.store(is_standalone, Ordering::Relaxed);
     }
 
+    /// Says whether a broker of version 0.1.3 may read its rollups. Those then lack the resets of counters.
+    pub fn set_older_peers(&self, has_older_peers: bool) {
+        self.shared.spare.has_older_peers.store(has_older_peers, Ordering::Relaxed);
+    }
+
+    /// Returns what [`Self::set_older_peers`] was last given.
+    #[must_use]
+    pub fn has_older_peers(&self) -> bool {
+        self.shared.spare.has_older_peers.load(Ordering::Relaxed)
+    }
+
     /// Has so many bytes of spare files removed, for the sake of the disk that holds this store's copy.
     pub fn note_copy_shortfall(&self, bytes: u64) {
         self.shared.spare.copy_shortfall_bytes.store(bytes, Ordering::Relaxed);

@@ -154,7 +154,9 @@ impl SampleBatch {
         &self.samples[start..self.series[index].1]
     }
 
-    pub(crate) fn first_ms(&self) -> Option<i64> {
+    /// Returns the earliest time, if it has samples.
+    #[must_use]
+    pub fn first_ms(&self) -> Option<i64> {
         self.samples.iter().map(|sample| sample.0).min()
     }
 

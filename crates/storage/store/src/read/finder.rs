@@ -13,6 +13,7 @@
 
 use super::matching::CompiledMatcher;
 use crate::block::GROUP_COLUMNS;
+use crate::label_history::LabelPeriod;
 use crate::labels::METRIC_NAME;
 use crate::labels::is_source_identity;
 use crate::names::{MetricFilter, NameRef, SectionSchema, SeriesKey, label_hash};
@@ -170,20 +171,9 @@ impl<'a> SeriesFinder<'a> {
     /// Returns the sources that have matches, and counts their series against the limit.
     pub(crate) fn find_and_count(
         &mut self,
-        sources: Vec<Arc<SeriesSource>>,
+        sources: &[Arc<SeriesSource>],
     ) -> Result<Vec<SourceMatch>, StoreError> {
-        let mut all = Vec::new();
-        for source in sources {
-            if self.rules_out(&source) {
-                continue;
-            }
-            let found = self.find(&source)?;
-            self.count(&found)?;
-            if !found.sections.is_empty() {
-                all.push(found);
-            }
-        }
-        Ok(all)
+        sources.iter().filter_map(|source| self.find_in(source, None).transpose()).collect()
     }
 
     /// Returns whether the source lacks a label that a matcher requires, or can add no metric. Most need no more.
@@ -201,32 +191,42 @@ impl<'a> SeriesFinder<'a> {
         !self.required.may_be_in(&state) || self.seen_metrics.as_mut().is_some_and(is_seen)
     }
 
-    /// Returns the matches in one source.
-    ///
-    /// # Errors
-    /// Its staged series alone exceed the limit.
-    fn find(&mut self, source: &Arc<SeriesSource>) -> Result<SourceMatch, StoreError> {
+    /// Returns the matches in one source, if it has any, and counts them against the limit.
+    pub(super) fn find_in(
+        &mut self,
+        source: &Arc<SeriesSource>,
+        period: Option<&LabelPeriod>,
+    ) -> Result<Option<SourceMatch>, StoreError> {
+        if self.rules_out(source) {
+            return Ok(None);
+        }
         let mut sections = Vec::new();
-        let source_labels = self.visit(source, &mut |_, section| {
+        let source_labels = self.visit(source, period, &mut |_, section| {
             sections.push(section);
             Ok(())
         })?;
         let is_shared = sections.iter().all(|section| section.is_shared);
-        Ok(SourceMatch { source: Arc::clone(source), source_labels, sections, is_shared })
+        let found = SourceMatch { source: Arc::clone(source), source_labels, sections, is_shared };
+        self.count(&found)?;
+        Ok((!found.sections.is_empty()).then_some(found))
     }
 
-    /// Calls `visit` for each section with matches, and returns the source's labels.
+    /// Calls `visit` for each section with matches, and returns the source's labels: those of `period`, or the present ones.
     ///
     /// # Errors
     /// Its staged series alone exceed the limit, or `visit` failed.
     pub(crate) fn visit(
         &mut self,
         source: &Arc<SeriesSource>,
+        period: Option<&LabelPeriod>,
         visit: &mut VisitSection<'_>,
     ) -> Result<Arc<Labels>, StoreError> {
         let matchers = self.matchers;
         let state = source.read();
-        let source_labels = Arc::clone(&state.labels);
+        let source_labels = Arc::clone(period.map_or(&state.labels, |period| &period.labels));
+        let present = period.map(|_| Arc::clone(&state.labels));
+        let (own, of_rights) = (&*source_labels, present.as_deref().unwrap_or(&source_labels));
+        let labels_for = |is_right: bool| if is_right { of_rights } else { own };
 
         // A source with the wrong `job` or `instance` may still have guests that match.
         let refuses = |matcher: &CompiledMatcher| {
@@ -241,14 +241,17 @@ impl<'a> SeriesFinder<'a> {
 
         // The remaining matchers depend on the schema alone, unless the source has a label that they test
         // or lacks `job` or `instance`.
-        let is_shared = rest.iter().all(|matcher| source_labels.value(&matcher.name).is_none())
-            && source_labels.value("job").is_some()
-            && source_labels.value("instance").is_some();
+        let is_shared =
+            rest.iter().all(|matcher| labels_for(matcher.is_right).value(&matcher.name).is_none())
+                && source_labels.value("job").is_some()
+                && source_labels.value("instance").is_some();
 
-        let candidates = candidates(&state, self, is_refused);
-        let range = self.active_range;
+        let times = period.map_or(TimeRange::ALL, |period| period.range);
+        let mut candidates = candidates(&state, self, is_refused);
+        candidates.retain(|section| period.is_none() || times.meets(section.span));
+        let range = self.active_range.clipped(times);
         let holds = |name: NameRef<'_>| {
-            rest.iter().all(|matcher| matcher.matches_series(name, &source_labels))
+            rest.iter().all(|matcher| matcher.matches_series(name, labels_for(matcher.is_right)))
         };
         let homeless = match &mut self.seen_metrics {
             _ if is_refused => Vec::new(),
@@ -287,7 +290,7 @@ impl<'a> SeriesFinder<'a> {
                     }
                     let all: Vec<&CompiledMatcher> = matchers.iter().collect();
                     let columns =
-                        matching(&schema, if has_guests { &all } else { &rest }, &source_labels);
+                        matching(&schema, if has_guests { &all } else { &rest }, labels_for);
                     let found = MatchingColumns { schema, is_trimmed: false, columns };
                     if is_idle { found.trimmed() } else { found }
                 }
@@ -490,13 +493,15 @@ fn candidates(
     all
 }
 
-fn matching(
+fn matching<'l>(
     schema: &SectionSchema,
     matchers: &[&CompiledMatcher],
-    source_labels: &Labels,
+    labels_for: impl Fn(bool) -> &'l Labels,
 ) -> Arc<[usize]> {
     let holds = |column: &usize| {
-        matchers.iter().all(|matcher| matcher.matches_series(schema.name(*column), source_labels))
+        matchers.iter().all(|matcher| {
+            matcher.matches_series(schema.name(*column), labels_for(matcher.is_right))
+        })
     };
     let metric = matchers.iter().find_map(|matcher| matcher.required_value(METRIC_NAME));
     schema.columns_for(metric).filter(holds).collect()

@@ -112,7 +112,7 @@ impl<T: Default> FollowedSelection<T> {
             let SourceState { layout, staged_layout, .. } = *source.read();
             let has_new_staged = is_written && self.staged_known < staged_layout;
             if layouts_known <= layout || has_new_staged {
-                has_changed |= search(&mut known, source, &mut finder, &mut plans)?;
+                has_changed |= search(&mut known, &source, &mut finder, &mut plans)?;
             }
 
             // A followed part has all active sections, so only a later layout can have one that it lacks.
@@ -158,12 +158,12 @@ impl<T: Default> FollowedSelection<T> {
 /// Brings what is `known` of a source up to date. Returns whether other series match than before.
 fn search<T: Default>(
     known: &mut Option<MatchingSource<T>>,
-    source: Arc<SeriesSource>,
+    source: &Arc<SeriesSource>,
     finder: &mut SeriesFinder<'_>,
     plans: &mut ColumnPlans,
 ) -> Result<bool, StoreError> {
     let id = source.id;
-    let Some(found) = finder.find_and_count(vec![source])?.pop() else {
+    let Some(found) = finder.find_in(source, None)? else {
         return Ok(known.take().is_some());
     };
     let part = SelectedPart::new(&found.source, &found.source_labels, finder.list(&found));

@@ -277,8 +277,7 @@ impl Store {
 
     /// Returns the longest retention of any level. An older sample would not be kept.
     pub fn age_max_ms(&self) -> i64 {
-        let config = self.shared.config();
-        config.raw_retention_ms.max(config.minute_retention_ms).max(config.hour_retention_ms)
+        self.shared.config().age_max_ms()
     }
 
     /// Returns the settings in force, which a fleet configuration may have changed.

@@ -101,7 +101,7 @@ impl Store {
                 let mut finder =
                     SeriesFinder::new(&self.shared.schemas, matchers, recent, usize::MAX);
                 // The only error is that of the limit.
-                finder.find_and_count(vec![Arc::clone(source)]).is_ok_and(|found| !found.is_empty())
+                finder.find_in(source, None).is_ok_and(|found| found.is_some())
             };
             if (is_late || is_replaying) && has_matches() {
                 return true;

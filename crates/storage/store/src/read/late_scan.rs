@@ -5,7 +5,7 @@
 
 use super::finder::SeriesLocation;
 use super::rollup_merge::RollupMerge;
-use super::rollup_scan::{add_samples, columns_of, is_remote};
+use super::rollup_scan::{columns_of, is_remote};
 use super::scan_buffers::ScanBuffers;
 use super::segment_view::{SegmentSlice, SegmentView};
 use super::selected_part::SelectedPart;
@@ -108,7 +108,7 @@ impl Store {
             self.note(MAY_REPEAT.to_owned());
         }
 
-        add_samples(&part.source, location, step_ms, late.into_iter(), own);
+        self.add_samples(part, location, late.into_iter(), own);
         Ok(())
     }
 

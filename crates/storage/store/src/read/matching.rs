@@ -42,6 +42,8 @@ pub struct CompiledMatcher {
     /// The label that it tests.
     pub name: String,
     predicate: LabelPredicate,
+    /// Whether it tests a host's present labels, whatever the time of the samples.
+    pub(super) is_right: bool,
 }
 
 #[derive(Debug)]
@@ -80,7 +82,7 @@ impl CompiledMatcher {
             MatchOp::Regex => LabelPredicate::Regex(regex()?),
             MatchOp::NotRegex => LabelPredicate::NotRegex(regex()?),
         };
-        Ok(Self { name: matcher.name.clone(), predicate })
+        Ok(Self { name: matcher.name.clone(), predicate, is_right: false })
     }
 
     /// Returns the value if this matcher is `name="value"` with a value that is not empty.

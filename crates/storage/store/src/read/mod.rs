@@ -23,6 +23,7 @@ pub(crate) mod page;
 pub(crate) mod page_format;
 pub(crate) mod peer_parts;
 mod presence;
+mod relabelled;
 mod released_notes;
 mod relocation;
 mod repeated_samples;

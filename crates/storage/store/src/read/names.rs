@@ -8,8 +8,11 @@ use super::finder::{SectionMatch, SeriesFinder};
 use super::index_search::GroupMatch;
 use super::matching::CompiledMatcher;
 use super::presence::PresenceCheck;
+use super::relabelled::{CompiledSelector, RelabelledSources};
 use super::selected_part::SelectedPart;
+use crate::label_history::LabelPeriod;
 use crate::labels::METRIC_NAME;
+use crate::names::NameRef;
 use crate::write::head::SeriesSource;
 use crate::write::revision::Revision;
 use crate::{LabelMatcher, ScanLimits, Store, StoreError, TimeRange};
@@ -80,15 +83,16 @@ impl Store {
         range: TimeRange,
     ) -> Result<Vec<String>, StoreError> {
         self.warn_of_gaps(range);
-        let compiled = matchers.iter().map(CompiledMatcher::new).collect::<Result<Vec<_>, _>>()?;
-        let mut places = self.places_for(&compiled, range);
+        let selector = CompiledSelector::new(matchers)?;
+        let compiled = &selector.matchers;
+        let mut places = self.places_for(compiled, range);
         places.sources.extend(self.peer_sources());
 
         // Nearly all groups have the same metrics and label names. But a deleted series cannot stand for others.
         let mut texts = LabelTexts::new(self, question, range);
         let takes_examples = !texts.presence.has_deletions();
         if takes_examples
-            && matchers.is_empty()
+            && compiled.is_empty()
             && question.values_of.as_deref().is_none_or(|name| name == METRIC_NAME)
         {
             let mut seen = HashSet::new();
@@ -102,8 +106,12 @@ impl Store {
             && question.values_of.as_deref() == Some(METRIC_NAME)
             && compiled.iter().all(|matcher| matcher.name == METRIC_NAME);
         let search = if is_about_metrics { Self::search_metrics } else { Self::search_groups };
-        search(self, &places.groups, &compiled, range, &mut |group| texts.add_group(&group))?;
-        texts.search(&compiled, &places.sources, places.taken_at, &mut |_| {})?;
+        search(self, &places.groups, compiled, range, &mut |group| texts.add_group(&group))?;
+        let relabelled = [
+            self.relabelled(&selector, range),
+            selector.relabelled_among(self.peer_sources(), range),
+        ];
+        texts.search_all(compiled, &places.sources, &relabelled, places.taken_at, &mut |_| {})?;
 
         let mut found: Vec<String> = texts.found.into_iter().collect();
         found.sort();
@@ -132,14 +140,15 @@ impl Store {
             }
         };
 
-        let compiled = matchers.iter().map(CompiledMatcher::new).collect::<Result<Vec<_>, _>>()?;
-        let sources = self.sources_for(&compiled);
-        LabelTexts::new(self, question, range).search(
-            &compiled,
-            &sources,
+        let selector = CompiledSelector::new(matchers)?;
+        LabelTexts::new(self, question, range).search_all(
+            &selector.matchers,
+            &self.sources_for(&selector.matchers),
+            &[self.relabelled(&selector, range)],
             Revision::default(),
             &mut show,
         )?;
+        parts.sort_by_key(|part| part.source.id);
         Ok(parts)
     }
 
@@ -201,12 +210,27 @@ impl<'a> LabelTexts<'a> {
         }
     }
 
+    /// As [`Self::search`], with each period of the `relabelled` sources in place of these.
+    fn search_all(
+        &mut self,
+        matchers: &[CompiledMatcher],
+        sources: &[Arc<SeriesSource>],
+        relabelled: &[RelabelledSources],
+        taken_at: Revision,
+        show: &mut dyn FnMut(ExampleSeries<'_>),
+    ) -> Result<(), StoreError> {
+        let steady = sources.iter().filter(|it| !relabelled.iter().any(|some| some.contains(it)));
+        self.search(matchers, &mut steady.map(|source| (source, None)), taken_at, show)?;
+        let mut periods = relabelled.iter().flat_map(RelabelledSources::periods);
+        self.search(matchers, &mut periods, Revision::default(), show)
+    }
+
     /// Collects the texts of the sections that were not listed before `taken_at`, and calls `show` for each series
     /// that adds a new one.
     fn search(
         &mut self,
         matchers: &[CompiledMatcher],
-        sources: &[Arc<SeriesSource>],
+        sources: &mut dyn Iterator<Item = (&Arc<SeriesSource>, Option<&LabelPeriod>)>,
         taken_at: Revision,
         show: &mut dyn FnMut(ExampleSeries<'_>),
     ) -> Result<(), StoreError> {
@@ -219,11 +243,15 @@ impl<'a> LabelTexts<'a> {
         }
 
         let skips_metrics = finder.skips_seen_metrics();
-        for source in sources {
+        for (source, period) in sources {
             if finder.rules_out(source) {
                 continue;
             }
-            finder.visit(source, &mut |source_labels, section| {
+            let period = period.filter(|_| !skips_metrics);
+            if let Some(period) = period {
+                self.presence = PresenceCheck::new(self.store, self.range.clipped(period.range));
+            }
+            finder.visit(source, period, &mut |source_labels, section| {
                 let mut show = |column| {
                     show(ExampleSeries { source, source_labels, section: &section, column });
                 };
@@ -256,7 +284,7 @@ impl<'a> LabelTexts<'a> {
             }
 
             // A finder that skips the metrics which it has seen would offer no second series of this one.
-            if skips_metrics || self.exists(source, section, column) {
+            if skips_metrics || self.exists(source, section, column, series) {
                 self.add_all(texts)?;
                 show(column);
             } else {
@@ -289,7 +317,7 @@ impl<'a> LabelTexts<'a> {
             .columns()
             .filter(|(_, series)| wanted.is_none_or(|name| series.value(name).is_none()));
         let Some((column, _)) =
-            inheriting.find(|(column, _)| self.exists(source, section, *column))
+            inheriting.find(|(column, series)| self.exists(source, section, *column, *series))
         else {
             return Ok(());
         };
@@ -297,8 +325,17 @@ impl<'a> LabelTexts<'a> {
         self.add_all(texts)
     }
 
-    fn exists(&mut self, source: &SeriesSource, section: &SectionMatch, column: usize) -> bool {
-        section.id.is_none_or(|schema| self.presence.exists(source, schema, column))
+    fn exists(
+        &mut self,
+        source: &SeriesSource,
+        section: &SectionMatch,
+        column: usize,
+        name: NameRef<'_>,
+    ) -> bool {
+        match section.id {
+            Some(schema) => self.presence.exists(source, schema, column),
+            None => self.presence.staged_exists(source, name),
+        }
     }
 
     fn add_group(&mut self, group: &GroupMatch<'_>) -> Result<(), StoreError> {

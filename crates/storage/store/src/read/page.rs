@@ -7,10 +7,12 @@ use super::names::LabelQuestion;
 use super::page_format::{PageCursor, PeerPage, VERSION, put_text};
 use super::rollup_scan::RollupSeries;
 use super::scan_buffers::ScanBuffers;
+use super::select::join_periods;
 use super::selected_part::SelectedPart;
 use crate::block::codec::put_varint;
 use crate::block::encode::{BlockContent, LEVEL_SENT, encode};
 use crate::block::{BlockMeta, TimedColumn};
+use crate::compact::course::COURSE_FIELDS;
 use crate::compact::level::MINUTES;
 use crate::names::NameRef;
 use crate::segment::schema_codec::put_schema;
@@ -54,6 +56,8 @@ pub enum PageDepth {
 struct PageSections {
     columns: Vec<Column>,
     data: Vec<TimedColumn>,
+    /// The columns for the courses of rollups, which follow the others.
+    courses: Vec<TimedColumn>,
     samples: usize,
     count: u64,
     out: Vec<u8>,
@@ -125,7 +129,7 @@ impl Store {
     fn fill_page(
         &self,
         mut page: PeerPage,
-        parts: Vec<SelectedPart>,
+        mut parts: Vec<SelectedPart>,
         request: &PageRequest,
         bytes_max: usize,
         is_abandoned: &dyn Fn() -> bool,
@@ -136,6 +140,7 @@ impl Store {
         let (mut body, mut count) = (Vec::new(), 0);
 
         // Parts are sorted by source id, so those before the cursor were on earlier pages.
+        join_periods(&mut parts);
         for part in parts {
             let (id, series_count) = (part.source.id, part.len());
             if cursor.is_some_and(|(source, _)| id < source) {
@@ -291,6 +296,12 @@ impl PageSections {
             let (times, values) = (rows.times.clone(), rows.steps.iter().map(|v| v.to_bits()));
             self.data.push(TimedColumn { times, values: values.collect() });
         }
+        for field in 0..COURSE_FIELDS {
+            let cells = rows.courses.iter().map(|(time, it)| (*time, it.fields()[field].to_bits()));
+            let (times, values) = cells.unzip();
+            self.courses.push(TimedColumn { times, values });
+            self.samples += rows.courses.len();
+        }
 
         if SECTION_COLUMNS_MAX <= self.columns.len() || SAMPLES_MAX <= self.samples {
             self.close_section(id, step_ms);
@@ -314,7 +325,11 @@ impl PageSections {
         self.out.extend(bytes);
 
         // The block is read once and dropped, so it gets the fast encoding of young blocks.
-        let data = std::mem::take(&mut self.data);
+        let mut data = std::mem::take(&mut self.data);
+        let courses = std::mem::take(&mut self.courses);
+        if courses.iter().any(|column| !column.times.is_empty()) {
+            data.extend(courses);
+        }
         let block = if data.is_empty() {
             Vec::new()
         } else {
@@ -336,8 +351,10 @@ impl PageSections {
 
 fn put_source(out: &mut Vec<u8>, part: &SelectedPart, sections: &PageSections) {
     out.extend(part.source.id.to_le_bytes());
-    put_varint(out, part.source_labels.0.len() as u64);
-    for (name, value) in &part.source_labels.0 {
+    let history = part.source.read().history.clone();
+    let labels = history.as_ref().map_or(&part.source_labels, |history| &history.stored);
+    put_varint(out, labels.0.len() as u64);
+    for (name, value) in &labels.0 {
         put_text(out, name);
         put_text(out, value);
     }

@@ -8,6 +8,7 @@ use super::page_format::{PageCursor, PeerPage};
 use crate::block::{Block, BlockData};
 use crate::compact::bucket::ROLLUP_FIELDS;
 use crate::compact::horizon::RetentionHorizon;
+use crate::labels::HISTORY_LABEL;
 use crate::write::head::{SeriesSource, SourceOrigin};
 use crate::write::section::{HeadSection, YoungBlock};
 use crate::write::spill::BlockBytes;
@@ -22,7 +23,7 @@ use strobe_wire::limits::MESSAGE_BYTES_MAX;
 pub struct PeerParts {
     origin: SourceOrigin,
     range: TimeRange,
-    sources: Mutex<BTreeMap<u128, Arc<SeriesSource>>>,
+    sources: Mutex<BTreeMap<SourceKey, Arc<SeriesSource>>>,
     bytes: Mutex<usize>,
     /// The values in all blocks. Relaxed: it publishes nothing but itself.
     values: AtomicU64,
@@ -31,6 +32,9 @@ pub struct PeerParts {
     /// From when the levels are complete at all peers, as far as that matters for this selection.
     horizon: Mutex<RetentionHorizon>,
 }
+
+/// An id, and a history of labels, which each broker keeps for its own samples.
+type SourceKey = (u128, Option<String>);
 
 /// What a page said besides samples.
 #[derive(Debug)]
@@ -66,8 +70,9 @@ impl PeerParts {
 
         let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
         for sent in page.sources {
+            let key = (sent.id, sent.labels.value(HISTORY_LABEL).map(str::to_owned));
             let new = || Arc::new(SeriesSource::from_peer(sent.id, sent.labels, self.origin));
-            let source = sources.entry(sent.id).or_insert_with(new);
+            let source = sources.entry(key).or_insert_with(new);
             let mut state = source.write();
             for (schema, bytes) in sent.sections {
                 let schema = Arc::new(schema);

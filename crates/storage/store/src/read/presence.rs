@@ -10,6 +10,7 @@ use super::segment_view::{SegmentSlice, SegmentView};
 use crate::block::{Block, BlockData, ColumnLifetimes};
 use crate::compact::bucket::{LAST, ROLLUP_FIELDS};
 use crate::deletion::DeletionList;
+use crate::names::NameRef;
 use crate::write::head::{SectionShape, SeriesSource, SourceOrigin};
 use crate::{Store, TimeRange};
 use foldhash::HashMap;
@@ -59,6 +60,20 @@ impl<'a> PresenceCheck<'a> {
             || self.has_samples(source, schema, column, shape)
     }
 
+    /// Takes a pushed series that has no section yet, and whose samples overlap the range.
+    pub(super) fn staged_exists(&self, source: &SeriesSource, name: NameRef<'_>) -> bool {
+        if !self.has_deletions() || source.origin != SourceOrigin::Local {
+            return true;
+        }
+        let state = source.read();
+        let Some(left) = self.deletions.ranges_left(name, &state.label_periods(), self.range)
+        else {
+            return true;
+        };
+        let samples = state.remote.column(name).unwrap_or_default();
+        samples.iter().any(|sample| left.iter().any(|range| range.contains(sample.time_ms)))
+    }
+
     fn ranges_left(
         &self,
         source: &SeriesSource,
@@ -70,8 +85,8 @@ impl<'a> PresenceCheck<'a> {
             return None;
         }
         let names = self.store.shared.section_schema(source, schema)?;
-        let labels = Arc::clone(&source.read().labels);
-        self.deletions.ranges_left(names.name(column), &labels, self.range)
+        let periods = source.read().label_periods();
+        self.deletions.ranges_left(names.name(column), &periods, self.range)
     }
 
     fn part(&mut self, range: TimeRange) -> &mut Self {

@@ -16,8 +16,10 @@
 use super::rollup_rows::RowsByTime;
 use crate::block::{Block, DecodedGroup, GROUP_COLUMNS};
 use crate::compact::bucket::{
-    COUNT, LAST, ROLLUP_FIELDS, RollupBucket, SUM, decode_plain_tag, decode_step,
+    COUNT, LAST, ROLLUP_FIELDS, RollupBucket, decode_plain_tag, decode_step,
 };
+use crate::compact::course::{COURSE_FIELDS, CounterCourse};
+use crate::compact::layout::RollupLayout;
 use crate::compact::level::step_end;
 use crate::segment::sample_times::column_in_trailer;
 use crate::segment::step_times::StepTimes;
@@ -109,23 +111,13 @@ impl RollupMerge {
     ) -> Result<(), DecodeError> {
         let RollupColumn { column, columns, block_columns, times } = *series;
 
-        // A page has a column of tags after each series' fields. A stored block has one for all series.
-        let own = columns * (ROLLUP_FIELDS + 1);
-        let (stride, steps) = match block_columns {
-            all if all == own => {
-                (ROLLUP_FIELDS + 1, Some(column * (ROLLUP_FIELDS + 1) + ROLLUP_FIELDS))
-            }
-            all => (
-                ROLLUP_FIELDS,
-                (all == columns * ROLLUP_FIELDS + 1).then_some(columns * ROLLUP_FIELDS),
-            ),
-        };
+        let layout = RollupLayout::new(columns, block_columns);
 
         let mut cells: Vec<(i64, f64)> = Vec::with_capacity(USUAL_CELLS);
-        let mut places = [const { 0..0 }; ROLLUP_FIELDS + 1];
-        let mut group_index = column * stride / GROUP_COLUMNS;
+        let mut places = [const { 0..0 }; ROLLUP_FIELDS + 1 + COURSE_FIELDS];
+        let mut group_index = layout.fields(column).start / GROUP_COLUMNS;
         let mut group = load_group(group_index)?;
-        let wanted = (0..ROLLUP_FIELDS).map(|field| column * stride + field).chain(steps);
+        let wanted = layout.fields(column).chain(layout.tags(column)).chain(layout.course(column));
         for (place, column) in places.iter_mut().zip(wanted) {
             if column / GROUP_COLUMNS != group_index {
                 group_index = column / GROUP_COLUMNS;
@@ -141,17 +133,15 @@ impl RollupMerge {
         }
 
         // Each column ascends in time, but may have gaps. Reading them side by side finds each bucket once.
-        let [mut fields @ .., mut tags] = places.map(|place| &cells[place]);
+        let [mut fields @ .., mut tags, first, last, resets, lost] =
+            places.map(|place| &cells[place]);
+        let mut course_cells = [first, last, resets, lost];
         while let Some(time) = fields.iter().filter_map(|cells| Some(cells.first()?.0)).min() {
-            tags = &tags[tags.iter().take_while(|cell| cell.0 < time).count()..];
-            let tag = tags.first().filter(|cell| cell.0 == time).map_or(0.0, |cell| cell.1);
+            let tag = take_cell(&mut tags, time).unwrap_or(0.0);
             let listed = times.and_then(|times| times.ending_at(time));
-            let row = self.row(decode_step(tag), time);
+            let mut row = RollupBucket::EMPTY;
             for (field, cells) in fields.iter_mut().enumerate() {
-                let Some(&(_, value)) = cells.first().filter(|cell| cell.0 == time) else {
-                    continue;
-                };
-                *cells = &cells[1..];
+                let Some(value) = take_cell(cells, time) else { continue };
                 if field == COUNT && value > 0.0 {
                     // The first listed sample is the first only if all are listed.
                     match listed.filter(|listed| listed.count >= value) {
@@ -171,6 +161,20 @@ impl RollupMerge {
                     None => row.merge(time, field, value),
                 }
             }
+
+            let course = match course_cells.each_mut().map(|cells| take_cell(cells, time)) {
+                [Some(first), Some(last), Some(resets), Some(lost)] => {
+                    Some(CounterCourse { first, last, resets, lost })
+                }
+                _ => None,
+            };
+            // An untagged row covers at most the step that was asked for.
+            let step_ms = decode_step(tag);
+            let covered_ms = if step_ms == 0 { self.asked_ms } else { step_ms };
+            let start_ms = row.first_ms.max(time.saturating_sub(covered_ms - 1));
+            let end_ms = row.last_sample_ms().unwrap_or(time);
+            row.set_course(course, TimeRange::new(start_ms.min(end_ms), end_ms));
+            self.row(step_ms, time).absorb(time, &row);
         }
         Ok(())
     }
@@ -187,9 +191,7 @@ impl RollupMerge {
     /// Takes back the sums and counts of rows that [`Self::add`] is about to add in a newer form.
     pub(crate) fn subtract(&mut self, rows: &Self) {
         for TaggedRow { step_ms, time_ms, row } in rows.all_rows() {
-            for field in [SUM, COUNT].into_iter().filter(|field| row.fields[*field].is_finite()) {
-                self.row(step_ms, time_ms).merge(time_ms, field, -row.fields[field]);
-            }
+            self.row(step_ms, time_ms).subtract(&row);
         }
     }
 
@@ -312,6 +314,15 @@ impl RollupMerge {
     }
 }
 
+/// Returns a column's value at a time, and moves past it.
+#[inline]
+fn take_cell(cells: &mut &[(i64, f64)], time_ms: i64) -> Option<f64> {
+    *cells = &cells[cells.iter().take_while(|cell| cell.0 < time_ms).count()..];
+    let (&(_, value), rest) = cells.split_first().filter(|(cell, _)| cell.0 == time_ms)?;
+    *cells = rest;
+    Some(value)
+}
+
 /// Adds up plain rows.
 fn add_rows(rows: &mut RowsByTime, sent: &RowsByTime, step_ms: i64) {
     if rows.iter().next().is_none() {
@@ -337,6 +348,7 @@ fn add_rows(rows: &mut RowsByTime, sent: &RowsByTime, step_ms: i64) {
         }
 
         both.first_ms = i64::MIN;
+        both.course.add(&bucket.course);
         both.may_repeat |= known.fields[COUNT] > 0.0 && bucket.fields[COUNT] > 0.0;
 
         // It is not known which last sample is later. The store that has the next row too is taken to have it.
@@ -360,6 +372,7 @@ const USUAL_CELLS: usize = 60;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::compact::bucket::SUM;
 
     /// One request may reach two brokers of a cluster.
     #[test]

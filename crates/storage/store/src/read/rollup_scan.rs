@@ -14,6 +14,7 @@ use super::segment_view::{SegmentSlice, SegmentView};
 use super::selected_part::SelectedPart;
 use crate::block::{Block, BlockData, GROUP_COLUMNS};
 use crate::compact::bucket::{ROLLUP_FIELDS, RollupBucket, encode_plain_tag, encode_step};
+use crate::compact::course::CounterCourse;
 use crate::compact::level::{HOURS, MINUTES, MergedWindows, RollupLevel, step_end};
 use crate::redis::RedisListing;
 use crate::segment::evicted::prefetch;
@@ -21,6 +22,7 @@ use crate::segment::{FooterEntry, OpenSegment};
 use crate::write::head::{SeriesSource, SourceOrigin};
 use crate::{DecodeError, Store, StoreError, TimeRange};
 use std::collections::BTreeMap;
+use strobe_wire::schema::STALE;
 
 /// The rollup rows of one series. Each covers the step that ends at its time.
 #[derive(Clone, Debug, Default)]
@@ -40,6 +42,8 @@ pub(crate) struct RollupSeries {
     /// For merging with other stores: how many ms each row covers completely, or 0 if that is unknown.
     /// Empty if all rows have the requested step.
     pub steps: Vec<f64>,
+    /// The times and courses of the rows in which it has fallen.
+    pub courses: Vec<(i64, CounterCourse)>,
 }
 
 /// What a rollup has of one series for one step.
@@ -58,6 +62,8 @@ pub struct RollupRow {
     pub count: f64,
     /// It may be a stale marker.
     pub last: f64,
+    /// Set if it is known to have fallen within the step.
+    pub course: Option<CounterCourse>,
 }
 
 /// The stored rows of one series that are wanted from one rollup level.
@@ -112,7 +118,7 @@ impl Store {
         visit: &mut dyn FnMut(usize, &[RollupRow]) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
         let uses_sums = !buffers.ignores_sums;
-        let deletions = self.shared.deletions.list();
+        let (deletions, trusts_edges) = (self.shared.deletions.list(), self.trusts_edges());
         let mut rows = Vec::new();
 
         self.scan_merged(part, range, step_ms, buffers, &mut |series, merged| {
@@ -122,9 +128,9 @@ impl Store {
             }
 
             let deleted = deletions.of_series(part, series);
-            let kept = buckets
-                .iter()
-                .filter(|(end_ms, bucket)| bucket.is_some() && !deleted.contains(*end_ms, step_ms));
+            let kept = buckets.iter().filter(|(end_ms, bucket)| {
+                bucket.is_some() && !deleted.hides_row(*end_ms, step_ms, trusts_edges)
+            });
             rows.clear();
             rows.extend(kept.map(|(end_ms, bucket)| RollupRow::of(bucket, end_ms, step_ms)));
             if rows.is_empty() { Ok(0) } else { visit(series, &rows).map(|()| rows.len()) }
@@ -140,11 +146,18 @@ impl Store {
         buffers: &mut ScanBuffers,
         visit: &mut dyn FnMut(usize, &RollupSeries) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
+        let (deletions, trusts_edges) = (self.shared.deletions.list(), self.trusts_edges());
         self.scan_merged(part, range, step_ms, buffers, &mut |series, merged| {
+            let deleted = deletions.of_series(part, series);
             let mut parts = merged.tagged_rows();
-            parts.retain(|_, (_, row)| row.is_some());
+            parts.retain(|time, (_, row)| {
+                row.is_some() && !deleted.hides_row(*time, step_ms, trusts_edges)
+            });
             let rows = parts.iter().map(|(time, (_, row))| RollupRow::of(row, *time, step_ms));
             let mut rolled = RollupSeries::of(rows);
+            if self.has_older_peers() {
+                rolled.courses.clear();
+            }
 
             for (time, (step, row)) in &parts {
                 let tag =
@@ -160,6 +173,11 @@ impl Store {
         })
     }
 
+    /// Returns whether all rows that it reads lose their deleted samples when the segments do.
+    fn trusts_edges(&self) -> bool {
+        !self.has_redis() && !self.has_older_peers()
+    }
+
     /// Calls `visit` with each series' merged rows. It returns how many count against the sample limit.
     fn scan_merged(
         &self,
@@ -170,12 +188,20 @@ impl Store {
         visit: &mut dyn FnMut(usize, &RollupMerge) -> Result<usize, StoreError>,
     ) -> Result<(), StoreError> {
         self.warn_if_handed_over(true);
+        let (is_ended, range) =
+            (part.end_within(range).is_some(), part.rows_within(range, step_ms));
+        if range.is_empty() {
+            return Ok(());
+        }
         for (series, location) in part.locations.iter().enumerate() {
             let mut merged = match part.source.origin {
                 SourceOrigin::Local => self.rolled_rows(part, location, range, step_ms, buffers)?,
                 SourceOrigin::PeerSamples | SourceOrigin::PeerRollups => RollupMerge::new(step_ms),
             };
             self.add_peer_rows(part, location, range, step_ms, &mut merged);
+            if is_ended {
+                merged.row(0, range.end_ms + 1).add(range.end_ms + 1, f64::from_bits(STALE));
+            }
 
             let rows = visit(series, &merged)?;
             buffers.count_samples(rows)?;
@@ -257,7 +283,7 @@ impl Store {
             self.gather_local(part, std::slice::from_ref(location), tail, buffers)?;
             if buffers.finish_series(0)? {
                 let samples = buffers.times.iter().copied().zip(buffers.values.iter().copied());
-                add_samples(&part.source, location, step_ms, samples, &mut own);
+                self.add_samples(part, location, samples, &mut own);
             }
         }
 
@@ -408,6 +434,41 @@ impl Store {
         )
     }
 
+    /// Rolls up the samples of whole steps, and keeps the others individually.
+    pub(super) fn add_samples(
+        &self,
+        part: &SelectedPart,
+        location: &SeriesLocation,
+        samples: impl Iterator<Item = (i64, f64)>,
+        merged: &mut RollupMerge,
+    ) {
+        let deleted = self.shared.deletions.list().of_source(location.name(), &part.source);
+        let samples = samples.filter(|(time_ms, _)| !deleted.contains(*time_ms, 0));
+        let (source, step_ms) = (&part.source, merged.asked_ms());
+        let remote = is_remote(source, location);
+        let coverage = source.read().coverage.clone();
+        let minute = i64::from(MINUTES.step_ms);
+        let steps = [step_ms, minute];
+
+        // Samples ascend, so coverage is looked up once per step.
+        let (mut decided_through_ms, mut whole_step) = (i64::MIN, None);
+        for (time, value) in samples {
+            if remote {
+                merged.row(0, time).add(time, value);
+                continue;
+            }
+            if decided_through_ms < time {
+                let whole = |step: &i64| coverage.is_whole(step_end(time, *step), *step);
+                whole_step = steps.into_iter().find(whole);
+                decided_through_ms = step_end(time, whole_step.unwrap_or(minute));
+            }
+            match whole_step {
+                Some(step) => merged.row(step, step_end(time, step)).add(time, value),
+                None => merged.row(1, time).add(time, value),
+            }
+        }
+    }
+
     /// Merges in the rollup rows that peers sent for one series.
     pub(crate) fn add_peer_rows(
         &self,
@@ -448,7 +509,8 @@ impl RollupRow {
         let start_ms = end_ms.saturating_sub(step_ms - 1);
         let first_ms = Some(bucket.first_ms).filter(|ms| start_ms < *ms && *ms <= end_ms);
         let last_ms = bucket.latest_ms(end_ms).filter(|ms| (start_ms..=end_ms).contains(ms));
-        Self { end_ms, first_ms, last_ms, min, max, sum, count, last }
+        let course = bucket.course.with_resets();
+        Self { end_ms, first_ms, last_ms, min, max, sum, count, last, course }
     }
 }
 
@@ -462,6 +524,7 @@ impl RollupSeries {
             rolled.sum.push(row.sum);
             rolled.count.push(row.count);
             rolled.last.push(row.last);
+            rolled.courses.extend(row.course.map(|course| (row.end_ms, course)));
         }
         rolled
     }
@@ -474,38 +537,6 @@ fn join_stores(mut own: RollupMerge, others: Vec<RollupMerge>) -> RollupMerge {
         own.join(other);
     }
     own
-}
-
-/// Rolls up the samples of whole steps, and keeps the others individually.
-pub(super) fn add_samples(
-    source: &SeriesSource,
-    location: &SeriesLocation,
-    step_ms: i64,
-    samples: impl Iterator<Item = (i64, f64)>,
-    merged: &mut RollupMerge,
-) {
-    let remote = is_remote(source, location);
-    let coverage = source.read().coverage.clone();
-    let minute = i64::from(MINUTES.step_ms);
-    let steps = [step_ms, minute];
-
-    // Samples ascend, so coverage is looked up once per step.
-    let (mut decided_through_ms, mut whole_step) = (i64::MIN, None);
-    for (time, value) in samples {
-        if remote {
-            merged.row(0, time).add(time, value);
-            continue;
-        }
-        if decided_through_ms < time {
-            let whole = |step: &i64| coverage.is_whole(step_end(time, *step), *step);
-            whole_step = steps.into_iter().find(whole);
-            decided_through_ms = step_end(time, whole_step.unwrap_or(minute));
-        }
-        match whole_step {
-            Some(step) => merged.row(step, step_end(time, step)).add(time, value),
-            None => merged.row(1, time).add(time, value),
-        }
-    }
 }
 
 /// Returns whether a series came by remote-write, and so has no sequence numbers.

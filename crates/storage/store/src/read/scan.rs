@@ -17,7 +17,7 @@ use crate::{DecodeError, Store, StoreError, TimeRange};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
-use strobe_wire::schema::{ColumnKind, Labels};
+use strobe_wire::schema::{ColumnKind, Labels, STALE};
 
 /// A column to read, and the index of the series buffer that receives its samples.
 #[derive(Clone, Copy, Debug)]
@@ -79,6 +79,10 @@ impl Store {
         buffers: &mut ScanBuffers,
         visit: &mut dyn FnMut(usize, &[i64], &[f64]) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
+        let (end_ms, range) = (part.end_within(range), range.clipped(part.period));
+        if range.is_empty() {
+            return Ok(());
+        }
         let mut start = 0;
         let deletions = Some(self.shared.deletions.list()).filter(|it| it.overlaps(range));
 
@@ -113,6 +117,8 @@ impl Store {
                             .retain(|sample| !deleted.contains(sample.time_ms, 0));
                     }
                     if buffers.finish_series(series)? {
+                        buffers.times.extend(end_ms);
+                        buffers.values.extend(end_ms.map(|_| f64::from_bits(STALE)));
                         visit(start + series, &buffers.times, &buffers.values)?;
                     }
                 }

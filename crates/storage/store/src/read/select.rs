@@ -5,6 +5,7 @@ use super::listed_parts::ListedParts;
 use super::matching::CompiledMatcher;
 use super::peer_parts::PeerParts;
 use super::presence::PresenceCheck;
+use super::relabelled::CompiledSelector;
 use super::selected_part::SelectedPart;
 use crate::scan_threads::ScanThreads;
 use crate::write::head::SeriesSource;
@@ -48,22 +49,22 @@ impl Store {
         range: TimeRange,
         limits: &ScanLimits,
     ) -> Result<Vec<SelectedPart>, StoreError> {
-        let compiled = matchers.iter().map(CompiledMatcher::new).collect::<Result<Vec<_>, _>>()?;
+        let selector = CompiledSelector::new(matchers)?;
+        let compiled = &selector.matchers;
         self.warn_of_gaps(range);
         self.retention_cut(range).into_iter().for_each(|cut| self.note(cut.note));
 
         let selected_at = Revision::next();
-        let places = self.places_for(&compiled, range);
-        if self.is_any_late(&places.sources, &compiled, range) {
+        let places = self.places_for(compiled, range);
+        if self.is_any_late(&places.sources, compiled, range) {
             self.note_lateness();
         }
 
         // Everything is counted first, so that too wide a selection is refused before its lists are built.
+        let finder = || SeriesFinder::new(&self.shared.schemas, compiled, range, limits.series_max);
         let find = |sources: &[Arc<SeriesSource>]| -> Result<FoundSources<'_>, StoreError> {
-            let mut finder =
-                SeriesFinder::new(&self.shared.schemas, &compiled, range, limits.series_max)
-                    .beside_snapshot(places.taken_at);
-            let matches = finder.find_and_count(sources.to_vec())?;
+            let mut finder = finder().beside_snapshot(places.taken_at);
+            let matches = finder.find_and_count(sources)?;
             Ok(FoundSources { finder: Mutex::new(finder), matches })
         };
         let here = ScanThreads::map_chunks(&places.sources, SOURCES_PER_THREAD_MIN, find);
@@ -85,9 +86,17 @@ impl Store {
             ScanThreads::map_chunks(&here, chunks_min, list).into_iter().flatten().collect();
 
         let mut listed = ListedParts::new(limits.series_max);
-        self.search_groups(&places.groups, &compiled, range, &mut |group| listed.add(&group))?;
+        self.search_groups(&places.groups, compiled, range, &mut |group| listed.add(&group))?;
         listed.join(&mut parts, selected_at);
-        self.join_peer_parts(&mut parts, sent.list(selected_at));
+
+        let mut sent = sent.list(selected_at);
+        self.relabelled(&selector, range).divide(&mut parts, finder(), selected_at)?;
+        selector.relabelled_among(self.peer_sources(), range).divide(
+            &mut sent,
+            finder(),
+            selected_at,
+        )?;
+        self.join_peer_parts(&mut parts, sent);
         if parts.iter().map(SelectedPart::len).sum::<usize>() > limits.series_max {
             return Err(StoreError::SeriesMax { max: limits.series_max });
         }
@@ -106,18 +115,23 @@ impl Store {
     ) -> Result<Vec<SelectedPart>, StoreError> {
         let mut parts = self.select(matchers, range, limits)?;
         for part in &mut parts {
-            let mut check = PresenceCheck::new(self, range);
-            let exists = |location: &&SeriesLocation| {
+            let mut check = PresenceCheck::new(self, range.clipped(part.period));
+            let exists = |(index, location): &(usize, &SeriesLocation)| {
                 // A staged series that has no section was selected by its own times.
-                location.span == TimeRange::ALL
+                let is_staged = location.span == TimeRange::ALL
+                    && part
+                        .column(*index)
+                        .is_none_or(|name| check.staged_exists(&part.source, name));
+                is_staged
                     || location
                         .sections
                         .iter()
                         .any(|&(schema, column)| check.exists(&part.source, schema, column))
             };
-            let existing = Vec::from_iter(part.locations.iter().filter(exists));
+            let existing = Vec::from_iter(part.locations.iter().enumerate().filter(exists));
             if existing.len() < part.len() {
-                part.locations = Arc::new(existing.into_iter().cloned().collect());
+                part.locations =
+                    Arc::new(existing.into_iter().map(|(_, location)| location.clone()).collect());
             }
         }
         parts.retain(|part| !part.is_empty());
@@ -176,10 +190,11 @@ impl Store {
 
 /// Merges local and peer parts of the same source.
 fn join(parts: &mut Vec<SelectedPart>, sent: Vec<SelectedPart>) {
-    let index_by_source: HashMap<u128, usize> =
-        parts.iter().enumerate().map(|(at, part)| (part.source.id, at)).collect();
+    let key = |part: &SelectedPart| (part.source.id, part.period.start_ms, part.period.end_ms);
+    let mut index_by_source: HashMap<_, usize> =
+        parts.iter().enumerate().map(|(at, part)| (key(part), at)).collect();
     for other in sent {
-        let known = index_by_source.get(&other.source.id).and_then(|at| parts.get_mut(*at));
+        let known = index_by_source.remove(&key(&other)).and_then(|at| parts.get_mut(at));
 
         // If the source's labels differ between the brokers, these are different series.
         match known.filter(|part| part.source_labels == other.source_labels) {
@@ -193,6 +208,18 @@ fn join(parts: &mut Vec<SelectedPart>, sent: Vec<SelectedPart>) {
     }
 }
 
+/// Joins the periods of each source. Another broker gets them with the source's history, and divides them itself.
+pub(super) fn join_periods(parts: &mut Vec<SelectedPart>) {
+    parts.iter_mut().for_each(|part| part.period = TimeRange::ALL);
+    parts.dedup_by(|later, first| {
+        let is_same = later.source_key() == first.source_key();
+        if is_same {
+            (first.locations, first.shared_span) = (Arc::new(union(first, later)), None);
+        }
+        is_same
+    });
+}
+
 fn union(here: &SelectedPart, sent: &SelectedPart) -> Vec<SeriesLocation> {
     let mut all: Vec<SeriesLocation> = here.own_locations().collect();
     let at: HashMap<_, usize> =
@@ -202,7 +229,8 @@ fn union(here: &SelectedPart, sent: &SelectedPart) -> Vec<SeriesLocation> {
     for location in sent.own_locations() {
         match at.get(&location.name()).and_then(|at| all.get_mut(*at)) {
             Some(known) => {
-                known.sections.extend(&location.sections);
+                let new = location.sections.iter().filter(|it| !known.sections.contains(it));
+                known.sections.extend(Vec::from_iter(new));
                 known.span = known.span.joined(location.span);
             }
             None => all.push(location),

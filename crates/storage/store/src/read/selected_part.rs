@@ -16,6 +16,8 @@ pub struct SelectedPart {
     pub(crate) source: Arc<SeriesSource>,
     /// The labels that all series of the source have.
     pub(crate) source_labels: Arc<Labels>,
+    /// When the source has had them. Scans leave out the samples of other times, and end the series.
+    pub(crate) period: TimeRange,
     pub(crate) locations: Arc<Vec<SeriesLocation>>,
     /// When these series have samples, if `locations` may be those of another source.
     pub(super) shared_span: Option<TimeRange>,
@@ -38,6 +40,7 @@ impl SelectedPart {
         Self {
             source,
             source_labels,
+            period: TimeRange::ALL,
             locations,
             selected_at,
             shared_span: None,
@@ -106,6 +109,30 @@ impl SelectedPart {
     #[must_use]
     pub fn list(&self) -> usize {
         Arc::as_ptr(&self.locations).addr()
+    }
+
+    /// Identifies its source. The parts of one source are of different times.
+    #[must_use]
+    pub fn source_key(&self) -> usize {
+        Arc::as_ptr(&self.source).addr()
+    }
+
+    /// Returns when its series end because their host has got other labels, if that is within `range`.
+    pub(super) fn end_within(&self, range: TimeRange) -> Option<i64> {
+        (self.period.end_ms < range.end_ms).then(|| self.period.end_ms + 1)
+    }
+
+    /// Returns the rollup rows of `range` that are its own. The row in which the labels change has the new ones.
+    pub(super) fn rows_within(&self, range: TimeRange, step_ms: i64) -> TimeRange {
+        let last_row_until = |time_ms: i64| time_ms - time_ms.rem_euclid(step_ms);
+        let mut rows = range;
+        if range.start_ms < self.period.start_ms {
+            rows.start_ms = range.start_ms.max(last_row_until(self.period.start_ms - 1) + 1);
+        }
+        if self.period.end_ms < range.end_ms {
+            rows.end_ms = last_row_until(self.period.end_ms);
+        }
+        rows
     }
 
     /// Returns whether the source has a `job` and an `instance` that no series overrides. Its series are

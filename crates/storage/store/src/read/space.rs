@@ -4,7 +4,7 @@
 //! metrics of the column group at that place, by the sizes of their columns. So the cost does not grow with the store.
 
 use crate::block::{Block, BlockData, GROUP_COLUMNS};
-use crate::compact::bucket::ROLLUP_FIELDS;
+use crate::compact::layout::RollupLayout;
 use crate::segment::{FooterEntry, OpenSegment, Segment};
 use crate::state::StoreState;
 use crate::{NamedBytes, Store};
@@ -61,14 +61,17 @@ impl DrawnBlock<'_> {
         let FooterEntry { source, schema, offset, length, .. } = *self.entry;
         let schema = shared.schema_of(&*shared.known_source(source)?, schema)?;
         let block = Block::open(BlockData::File(&self.loaded.file, offset, length)).ok()?;
-        let fields = if self.segment.step_ms == 0 { 1 } else { ROLLUP_FIELDS };
+        let layout = RollupLayout::new(schema.columns.len(), block.columns);
+        let is_raw = self.segment.step_ms == 0;
 
         let groups = Vec::from_iter(block.group_bytes().enumerate());
         for Drawn { item: &(index, _), draws } in
             draw(&groups, |(_, bytes)| *bytes as u64, self.draws)
         {
             for (column, share) in (index * GROUP_COLUMNS..).zip(block.column_shares(index).ok()?) {
-                let metric = &schema.columns.get(column / fields)?.name;
+                let series = if is_raw { Some(column) } else { layout.series_of(column) };
+                let Some(series) = series else { continue };
+                let metric = &schema.columns.get(series)?.name;
                 *weights.entry(metric.clone()).or_default() += share * draws as f64;
             }
         }

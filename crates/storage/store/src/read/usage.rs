@@ -55,7 +55,7 @@ impl Store {
         // A finder keeps its lists, so each source gets a new one.
         for source in self.sources_for(&compiled) {
             let mut finder = SeriesFinder::new(&self.shared.schemas, &compiled, range, usize::MAX);
-            let Some(found) = finder.find_and_count(vec![source])?.pop() else { continue };
+            let Some(found) = finder.find_in(&source, None)? else { continue };
             for location in finder.list(&found).iter() {
                 let series = location.name();
                 let inherited =

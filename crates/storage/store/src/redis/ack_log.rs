@@ -342,7 +342,7 @@ impl AckLog {
                 // The definitions may lie before the part that is read, from when the host had another
                 // class.
                 if described.insert(source) {
-                    let labels = Arc::clone(&shared.source(source).read().labels);
+                    let labels = shared.source(source).read().stored_labels();
                     catalog.add_labels(writes, source, &labels);
                 }
                 if let Some(id) = schema.filter(|id| !described.contains(&u128::from(*id)))

@@ -10,6 +10,7 @@ use super::keys::{BlockAddress, RedisKeys, SHARDS, jittered_up, shard};
 use super::link::RedisLink;
 use crate::TimeRange;
 use crate::compact::level::{HOURS, MINUTES};
+use crate::label_history::StoredLabels;
 use crate::segment::FooterEntry;
 use crate::state::StoreState;
 use redis::RedisResult;
@@ -98,7 +99,7 @@ impl RedisCatalog {
                 }
             }
 
-            let labels = Arc::clone(&source.read().labels);
+            let labels = source.read().stored_labels();
             self.add_host(&mut writes, of_source, &labels, now_ms);
             if PIPELINE_COMMANDS < writes.len() {
                 send(std::mem::take(&mut writes))?;
@@ -394,7 +395,7 @@ fn labels_of(fields: &BTreeMap<String, String>) -> Labels {
 fn info_of(host: &CatalogHost) -> Option<HostInfo> {
     let text = |name: &str| host.fields.get(name).cloned();
     let number = |name: &str| host.fields.get(name).and_then(|text| text.parse::<i64>().ok());
-    let labels = labels_of(&host.fields).0.into_iter();
+    let labels = StoredLabels::read(labels_of(&host.fields)).present.0.into_iter();
 
     // The boot is not kept in Redis, and stays unknown until the agent says hello again.
     let hello = Hello {

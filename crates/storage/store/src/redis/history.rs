@@ -29,7 +29,7 @@ use strobe_wire::bounded_cache::{BoundedCache, CacheRoom};
 pub(crate) struct RedisHistory {
     pub(super) target: Arc<RedisTarget>,
     reads: ReadPreference,
-    keys: RedisKeys,
+    pub(super) keys: RedisKeys,
     cipher: ValueCipher,
     pub(super) store_id: u64,
     lineage: LineageFile,

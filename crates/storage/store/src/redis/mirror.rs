@@ -22,6 +22,7 @@ use super::lineage::{self, LineageFile};
 use super::link::{ANSWER_MAX, MemoryReport, ReadPreference, RedisLink};
 use super::marks::{MarkField, MirrorMarks};
 use super::mirror_tasks::{MetadataRefresh, UnrolledSearch, UnsentSegment};
+use super::mirrored_cuts::MirrorProgress;
 use super::store_id::StoreIdFile;
 use super::stores::KnownStores;
 use super::stream::{RowStream, StreamProgress};
@@ -74,6 +75,8 @@ pub struct RedisMirror {
     pub(super) unsent: Vec<UnsentSegment>,
     pub(super) refresh: MetadataRefresh,
     pub(super) unrolled: UnrolledSearch,
+    /// What [`super::mirrored_cuts`] has written last.
+    pub(super) saved_cuts: String,
 }
 
 /// What a mirror works with.
@@ -158,6 +161,7 @@ impl RedisMirror {
             unsent: Vec::new(),
             refresh: MetadataRefresh::default(),
             unrolled: UnrolledSearch::default(),
+            saved_cuts: String::new(),
         })
     }
 
@@ -294,6 +298,9 @@ impl RedisMirror {
         self.note_lag(&missing, now_ms);
         self.unsent = self.unimported_segments().iter().map(UnsentSegment::of).collect();
         self.add_unsent(&missing);
+        let progress =
+            MirrorProgress { raw_mark: self.marks.newest_raw(), newest, missing: &missing };
+        self.save_cuts(progress);
 
         // New segments go before imports. A mark is written only after all of its segment's blocks.
         if let Some(segment) = missing.first() {
@@ -315,6 +322,10 @@ impl RedisMirror {
                     counts.whole = whole(rest);
                 });
                 self.note_lag(rest, now_ms);
+                if field == MarkField::Raw {
+                    let raw_mark = progress.raw_mark.max(segment.number);
+                    self.save_cuts(MirrorProgress { raw_mark, missing: rest, ..progress });
+                }
             }
         } else {
             self.import(link, now_ms)?;

@@ -20,6 +20,7 @@ use crate::compact::maintenance;
 use crate::directory::{SEGMENTS_DIR, number_in_name};
 use crate::encryption::pages::PagedWriter;
 use crate::error::io_error;
+use crate::label_history::StoredLabels;
 use crate::state::StoreState;
 use crate::{Store, StoreError, StoreWriter};
 use serde::{Deserialize, Serialize};
@@ -332,7 +333,15 @@ impl StoreWriter {
         damage.iter().for_each(|message| log::warn!("an adopted segment is damaged: {message}"));
 
         // A host that is known here has sent its labels itself; the segment's must not replace them.
-        footer.sources.retain(|(id, _)| !self.labels.contains_key(id));
+        for (id, sent) in footer
+            .sources
+            .extract_if(.., |(id, _)| self.labels.contains_key(id))
+            .collect::<Vec<_>>()
+        {
+            let mut labels = StoredLabels::read(self.labels[&id].clone());
+            labels.adopt(StoredLabels::read(sent));
+            self.set_labels(id, labels.write())?;
+        }
         self.labels.extend(footer.sources.iter().cloned());
         self.shared.register_segment(&footer);
         self.shared.add_segment(segment);

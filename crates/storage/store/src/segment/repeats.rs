@@ -18,6 +18,7 @@ use crate::{StoreError, TimeRange};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
+use strobe_wire::schema::{Labels, Schema};
 use strobe_wire::utc::rfc3339;
 
 /// One section's window on the disk that rolled it up.
@@ -27,6 +28,12 @@ struct RolledWindow {
     origin: u64,
     source: u128,
     schema: u64,
+}
+
+/// What the columns of a block stand for.
+struct BlockNames {
+    source: Labels,
+    schema: Schema,
 }
 
 /// Describes each section and window of the store in `dir` whose sums and counts are probably too high.
@@ -102,6 +109,12 @@ fn late_windows(
 fn describe_repeats(versions: &[StoredBlock], bounds: TimeRange) -> Option<String> {
     let rows = |block: &StoredBlock| Block::open(block.data()).and_then(|block| block.rows()).ok();
     let tables: Vec<RowTable> = versions.iter().map(rows).collect::<Option<_>>()?;
+
+    // The versions that counted repeats wrote no resets, which are all that gives a block further columns.
+    let columns_max = with_names(versions.first()?)?.schema.columns.len() * ROLLUP_FIELDS + 1;
+    if tables.iter().any(|table| table.columns > columns_max) {
+        return None;
+    }
     let count_now = sample_count(tables.first()?);
 
     // A version with times was checked for repeats, and one with a higher count than now was repaired.
@@ -157,8 +170,7 @@ fn sample_count(rows: &RowTable) -> f64 {
     counts.flatten().map(f64::from_bits).sum()
 }
 
-/// Returns the selector of a block's first series.
-fn first_series(block: &StoredBlock) -> Option<String> {
+fn with_names(block: &StoredBlock) -> Option<BlockNames> {
     let SegmentWithFooter { footer, .. } =
         Segment::open(&block.segment.path, &mut Vec::new()).ok()?;
     let (_, source) = footer.sources.iter().find(|(id, _)| *id == block.entry.source)?;
@@ -167,10 +179,15 @@ fn first_series(block: &StoredBlock) -> Option<String> {
     let loaded = block.segment.loaded().ok()?;
     let chunk =
         read_chunk(&loaded.file, *at, loaded.file.bytes()).filter(|it| it.kind == SCHEMA)?;
-    let schema = take_schema(&chunk.payload).ok()?;
+    Some(BlockNames { source: Labels::clone(source), schema: take_schema(&chunk.payload).ok()? })
+}
+
+/// Returns the selector of a block's first series.
+fn first_series(block: &StoredBlock) -> Option<String> {
+    let BlockNames { source, schema } = with_names(block)?;
     let column = schema.columns.first()?;
 
-    let labels = full_labels(NameRef::Plain(&column.name, &column.labels), source);
+    let labels = full_labels(NameRef::Plain(&column.name, &column.labels), &source);
     let pairs = labels.0.iter().filter(|(name, _)| name != METRIC_NAME);
     let pairs: Vec<_> = pairs.map(|(name, value)| format!("{name}={value:?}")).collect();
     Some(format!("{}{{{}}}", column.name, pairs.join(",")))

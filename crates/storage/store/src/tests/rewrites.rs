@@ -236,6 +236,47 @@ fn deleted_samples_are_hidden_at_once_and_then_leave_the_files() {
 }
 
 #[test]
+fn a_deletion_takes_no_more_than_its_range_from_a_rollup_row() {
+    for age_ms in [0, DAY_MS] {
+        let place = Place::new("deleted-edges");
+        let mut clocked = eight_hours(&place);
+        clocked.pass(age_ms);
+
+        // Both ends lie within a minute that has other samples.
+        let [first, last] = [1, 2].map(|hour| scrapes(MIDNIGHT + hour * HOUR_MS + 1000, 20));
+        let deleted = deletion("m|node_0", first[5], last[1]);
+        clocked.store.set_deletions(&deleted).unwrap();
+        clocked.pass(1000);
+        assert_count(&clocked, SAMPLES - 17);
+
+        // Neither a merge nor the end of the deletion changes that, and its times can be written again.
+        clocked.pass(DAY_MS);
+        assert_count(&clocked, SAMPLES - 17);
+        clocked.store.set_deletions(&[]).unwrap();
+        assert_count(&clocked, SAMPLES - 17);
+        clocked.write(&["m"], &first);
+        clocked.pass(DAY_MS);
+        assert_count(&clocked, SAMPLES - 2);
+
+        let agents = [LabelMatcher { value: "node_0".into(), ..metric_matcher() }];
+        let part = &clocked.store.select(&agents, ALL, &LIMITS).unwrap()[0];
+        let (mut raw, mut rolled, buffers) = (0.0, 0.0, &mut ScanBuffers::new(&LIMITS));
+        let day = TimeRange::new(MIDNIGHT, MIDNIGHT + DAY_MS);
+        let add_raw = &mut |_, _: &[i64], values: &[f64]| {
+            raw += values.iter().filter(|value| !value.is_nan()).sum::<f64>();
+            Ok(())
+        };
+        clocked.store.scan_numbered(part, day, buffers, add_raw).unwrap();
+        let add_rolled = &mut |_, rows: &RollupSeries| {
+            rolled += rows.sum.iter().sum::<f64>();
+            Ok(())
+        };
+        clocked.store.scan_rolled(part, day, HOUR_MS, buffers, add_rolled).unwrap();
+        assert!(raw > 0.0 && (raw - rolled).abs() < 1e-6, "{raw} and {rolled}");
+    }
+}
+
+#[test]
 fn a_deletion_reaches_segments_that_are_adopted_later() {
     let (from, to) = (Place::new("deleted-from"), Place::new("deleted-to"));
     let mut leaving = eight_hours(&from);

@@ -7,6 +7,7 @@ use super::pack::RecordUnpacker;
 use super::record::{WalRecord, decode};
 use super::series_records::DefinedSeries;
 use crate::directory::WAL_DIR;
+use crate::label_history::StoredLabels;
 use crate::labels::{SeriesName, full_labels};
 use crate::names::{NameInterner, NameRef};
 use crate::{Store, StoreError};
@@ -143,7 +144,8 @@ impl FileDecoder {
     fn decode(&mut self, record: &[u8], out: &mut FollowedChunk) -> Option<()> {
         match decode(record)? {
             WalRecord::Schema(schema) => drop(self.schemas.insert(schema.id().0, schema)),
-            WalRecord::Labels(id, labels) => {
+            WalRecord::Labels(id, stored) => {
+                let labels = StoredLabels::read(stored).present;
                 if self.sources.get(&id).is_none_or(|known| known.labels != labels) {
                     self.sources.insert(id, FollowedSource { labels, ..FollowedSource::default() });
                 }

@@ -11,6 +11,7 @@ use super::section::{HeadSection, IdleSection, SectionPhase};
 use crate::TimeRange;
 use crate::compact::coverage::FrameCoverage;
 use crate::continuity::FrameContinuity;
+use crate::label_history::{LabelHistory, LabelPeriod};
 use crate::names::{LabelFilter, SectionSchema};
 use crate::segment::schema_catalog::SchemaCatalog;
 use std::collections::BTreeMap;
@@ -31,6 +32,7 @@ pub(crate) struct SeriesSource {
 pub(crate) struct SourceState {
     /// `job`, `instance` and what the operator added.
     pub(crate) labels: Arc<Labels>,
+    pub(crate) history: Option<Arc<LabelHistory>>,
     /// Changes with the labels, and whenever a section begins, becomes idle or wakes.
     pub(crate) layout: Revision,
     /// Changes whenever a staged series begins.
@@ -73,6 +75,28 @@ pub(crate) enum SourceOrigin {
 }
 
 impl SourceState {
+    /// Returns its labels as they are written to files and sent to other brokers.
+    pub(crate) fn stored_labels(&self) -> Arc<Labels> {
+        Arc::clone(self.history.as_ref().map_or(&self.labels, |history| &history.stored))
+    }
+
+    pub(crate) fn set_stored_labels(&mut self, stored: Labels) {
+        self.history = LabelHistory::of(&stored).map(Arc::new);
+        self.labels = self.history.as_ref().map_or_else(|| stored.into(), |it| it.present.clone());
+        self.layout = Revision::next();
+        self.filter.add_source_labels(&self.labels);
+        for period in self.history.iter().flat_map(|history| &history.periods) {
+            self.filter.add_source_labels(&period.labels);
+        }
+    }
+
+    pub(crate) fn label_periods(&self) -> Vec<LabelPeriod> {
+        match &self.history {
+            Some(history) => history.periods.clone(),
+            None => vec![LabelPeriod { labels: Arc::clone(&self.labels), range: TimeRange::ALL }],
+        }
+    }
+
     /// Whether it has samples that are in no segment.
     pub(crate) fn has_unsealed(&self) -> bool {
         0 < self.remote.bytes() || self.sections.values().any(|section| section.has_unsealed())
@@ -220,9 +244,8 @@ impl SeriesSource {
     }
 
     fn new(id: u128, labels: Labels) -> Self {
-        let (labels, layout) = (Arc::new(labels), Revision::next());
-        let mut state = SourceState { labels, layout, ..SourceState::default() };
-        state.filter.add_source_labels(&state.labels);
+        let mut state = SourceState::default();
+        state.set_stored_labels(labels);
         Self { id, origin: SourceOrigin::Local, state: RwLock::new(state) }
     }
 

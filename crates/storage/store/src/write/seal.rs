@@ -77,7 +77,7 @@ impl SealJob {
                         }
                     }
                 }
-                Arc::clone(&state.labels)
+                state.stored_labels()
             };
 
             // The source is unlocked by now, so its readers do not wait for these writes.

@@ -7,6 +7,7 @@
 use super::apply::{PendingWrite, last_sample_ms};
 use super::head::SeriesSource;
 use crate::compact::schedule::Maintenance;
+use crate::label_history::StoredLabels;
 use crate::labels::host_labels;
 use crate::state::StoreState;
 use crate::wal::frame_records::FrameRecords;
@@ -16,6 +17,7 @@ use crate::{Durability, StoreError, wal};
 use bytes::Bytes;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use strobe_journal::{Journal, free_bytes};
 use strobe_wire::frame::SharedFrame;
 use strobe_wire::helper_threads::HelperThreads;
@@ -40,6 +42,8 @@ pub struct StoreWriter {
     pub(crate) has_pending_copies: bool,
     /// The active WAL file when [`wal::losses::list_files`] was last called.
     pub(crate) listed_file: u64,
+    /// The time that the last commit was given.
+    pub(crate) committed_ms: i64,
     pub(crate) helpers: HelperThreads,
 }
 
@@ -74,7 +78,7 @@ impl StoreWriter {
         Ok(())
     }
 
-    /// Sets the labels that every series of a host has from the next commit on.
+    /// Sets a host's name, and the labels of its samples from the time of the last commit on.
     ///
     /// # Errors
     /// The WAL could not be written.
@@ -85,7 +89,18 @@ impl StoreWriter {
         instance: &str,
         labels: &Labels,
     ) -> Result<(), StoreError> {
-        self.set_labels(host.0, host_labels(job, instance, &labels.0))
+        let labels = host_labels(job, instance, &labels.0);
+        let Some(known) = self.labels.get(&host.0) else { return self.set_labels(host.0, labels) };
+        let mut stored = StoredLabels::read(known.clone());
+        if stored.present == labels {
+            return Ok(());
+        }
+
+        let keeps_history = !self.shared.spare.has_older_peers.load(Ordering::Relaxed)
+            && self.shared.known_source(host.0).is_some_and(|source| !source.read().is_empty());
+        stored.expire(self.committed_ms.saturating_sub(self.shared.config().age_max_ms()));
+        stored.change(labels, keeps_history.then(|| self.committed_ms.saturating_sub(1)));
+        self.set_labels(host.0, stored.write())
     }
 
     /// Opens a frame and appends it. Events and losses are kept in the WAL only.
@@ -153,7 +168,8 @@ impl StoreWriter {
     /// # Errors
     /// [`StoreError::Full`], or the WAL could not be written. Nothing appended is visible or may be
     /// acknowledged. It is kept, and the next commit tries again.
-    pub fn commit(&mut self, _now_ms: i64) -> Result<(), StoreError> {
+    pub fn commit(&mut self, now_ms: i64) -> Result<(), StoreError> {
+        self.committed_ms = now_ms;
         // Checked even with nothing to write: that is how the caller learns that there is room again.
         self.check_free_space()?;
         if self.pending.is_empty() && self.pending_bytes == 0 {

@@ -91,6 +91,51 @@ fn a_restart_neither_counts_lines_again_nor_forgets_patterns() {
     assert_eq!(promql(&strobe.http, "strobe_log_new_pattern").len(), 2);
 }
 
+/// Patterns have no numbers, but they can have names.
+#[test]
+fn deleted_text_leaves_the_series_of_patterns_and_the_history_of_their_alerts() {
+    let rules = "groups: [{name: logs, interval: 1s, rules: [{alert: NewError, new_pattern: {}, \
+                 annotations: {summary: '{{ $labels.pattern }}'}}]}]";
+    let mut strobe = start_open("log-deleted-text", &[NO_LEARNING, ("STROBE_RULES_TEXT", rules)]);
+    push_now(&strobe.http, "shop", &requests(30));
+    wait_for_analysis(&strobe.http, 30);
+    push_now(&strobe.http, "shop", &[FAILURE, "level=error msg=\"card of Zelda was declined\""]);
+
+    let places = [
+        "/api/v1/label/pattern/values".to_owned(),
+        format!("/api/v1/series?{}", encode_form(&[("match[]", r#"{pattern!=""}"#)])),
+        format!("/api/v1/query?{}", encode_form(&[("query", "strobe_log_new_pattern[1h]")])),
+        format!("/api/v1/query?{}", encode_form(&[("query", "strobe_log_pattern_info[1h]")])),
+        format!("/api/v1/query?{}", encode_form(&[("query", "ALERTS[1h]")])),
+        "alerts/history".to_owned(),
+    ];
+    let await_everywhere = |http: &HttpClient, has_name: bool| {
+        for place in &places {
+            wait(place, || {
+                let text = http.get(place).text;
+                text.contains("disk failure") && text.contains("Zelda") == has_name
+            });
+        }
+    };
+    await_everywhere(&strobe.http, true);
+
+    let request = [("query", r#"{service_name="shop"} |= "Zelda""#), ("start", "0")];
+    assert_eq!(strobe.owner("POST", "/api/strobe/v1/logs/delete", &request).status, 200);
+    await_everywhere(&strobe.http, false);
+
+    // A series that begins within the deletion's time has no column yet.
+    let late =
+        [("__name__", "late"), ("service_name", "shop"), ("pattern", "Zelda"), ("pattern_id", "1")];
+    assert_eq!(strobe.http.write(&[strobe_wire::schema::Labels::of(&late)], 1.0).status, 204);
+    places
+        .iter()
+        .for_each(|place| assert!(!strobe.http.get(place).text.contains("Zelda"), "{place}"));
+
+    assert!(strobe.broker.terminate());
+    strobe.restart();
+    await_everywhere(&strobe.http, false);
+}
+
 #[test]
 fn a_cluster_shares_its_patterns_and_a_drain_counts_nothing_twice() {
     let all =

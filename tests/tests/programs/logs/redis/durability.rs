@@ -164,6 +164,8 @@ fn the_survivors_of_a_cluster_recover_the_streams_of_that_class() {
     let addresses = [(); 3].map(|()| reserve_address());
     let start = |at: usize| {
         let program = ["strobe", "up", "--no-agent", "--listen", &addresses[at], "--store", &url];
+        // A copy on another broker would keep the other streams too.
+        let program = [&program[..], &["--set", "broker.copies=1"]].concat();
         let name = format!("log-copy-cluster-{at}");
         let mut broker = Broker::before_its_start(&name, reserve_address(), &program);
         broker.begin();

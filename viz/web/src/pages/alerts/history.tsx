@@ -16,6 +16,7 @@ import { POLLED_LIST, QueryView } from "../../ui/query-view";
 import { EmptyState, Hint, Tag } from "../../ui/status";
 import { joinFacts } from "../../ui/text";
 import { type ExpandedRows, useExpanded } from "../../ui/use-expanded";
+import { ChangesLink } from "./changes-link";
 import { chartStart } from "./chart-window";
 import { HostLink } from "./host-link";
 import { narrowed, searchFields } from "./labels";
@@ -144,6 +145,7 @@ function HistoryDetails({ entry }: { entry: AlertHistoryEntry }) {
       )}
       <FactList facts={facts} />
       <p class="links">
+        <ChangesLink alert={entry} rule={rule} />
         {entry.rule_id && <a href={alertsLink("rules", { rule: entry.rule_id })}>View rule</a>}
         <HostLink instance={entry.host} window={windowOf(from, to ?? now())} />
       </p>

@@ -12,9 +12,10 @@ import { counted, duration, moment } from "../../ui/format";
 import { Page } from "../../ui/page";
 import { Hint, Notice } from "../../ui/status";
 import { sentence } from "../../ui/text";
-import { LogRow, PatternRow, SeriesRow } from "./rows";
+import { rankChanges } from "./ranking";
+import { ChangeRow } from "./rows";
 
-const SERIES_SHOWN = 8;
+const CHANGES_SHOWN = 12;
 
 export default function ChangesPage({ query }: PageProps) {
   const instance = query.get("instance") || null;
@@ -89,9 +90,9 @@ interface SectionProps {
 
 function Section({ title, list, report, isFleet = false }: SectionProps) {
   const [isExpanded, setExpanded] = useState(false);
-  const series = isExpanded ? list.series : list.series.slice(0, SERIES_SHOWN);
+  const ranked = rankChanges(list);
+  const shown = isExpanded ? ranked : ranked.slice(0, CHANGES_SHOWN);
   const hosts = isFleet ? ` of ${counted(list.host_count, "host")}` : "";
-  const common = { report, showsHost: isFleet };
 
   return (
     <section class="sheet change-section" aria-label={title}>
@@ -101,41 +102,18 @@ function Section({ title, list, report, isFleet = false }: SectionProps) {
           {list.series_count.toLocaleString("en")} series{hosts} compared
         </span>
       </header>
-      {list.logs.length > 0 && (
-        <>
-          <h3>Logs</h3>
-          <ol class="change-logs">
-            {list.logs.map((change) => (
-              <LogRow key={change.query} change={change} {...common} />
-            ))}
-          </ol>
-        </>
-      )}
-      {list.patterns.length > 0 && (
-        <>
-          <h3>New and surging log patterns</h3>
-          <ol class="change-patterns">
-            {list.patterns.map((change) => (
-              <PatternRow key={change.query} change={change} {...common} />
-            ))}
-          </ol>
-        </>
-      )}
-      {series.length > 0 && (
-        <>
-          <h3>Metrics</h3>
-          <ol class="change-series">
-            {series.map((change) => (
-              <SeriesRow key={change.query} change={change} {...common} />
-            ))}
-          </ol>
-        </>
+      {shown.length > 0 && (
+        <ol>
+          {shown.map((change) => (
+            <ChangeRow key={change.query} change={change} report={report} showsHost={isFleet} />
+          ))}
+        </ol>
       )}
       <footer>
-        <span class="hint">{summary(list, series.length === list.series.length)}</span>
-        {list.series.length > SERIES_SHOWN && (
+        <span class="hint">{summary(list, shown.length === ranked.length)}</span>
+        {ranked.length > CHANGES_SHOWN && (
           <Button variant="plain" aria-expanded={isExpanded} onClick={() => setExpanded(!isExpanded)}>
-            {isExpanded ? "Show fewer" : `Show ${list.series.length - SERIES_SHOWN} more`}
+            {isExpanded ? "Show fewer" : `Show ${ranked.length - CHANGES_SHOWN} more`}
           </Button>
         )}
       </footer>

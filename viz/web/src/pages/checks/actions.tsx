@@ -17,6 +17,7 @@ import { canOfferHostChanges } from "../host/retire";
 import { BrokerCommand, checksCommand, showOutcome } from "./commands";
 import { type CheckRequest, cloneDraft, draftOf, NEW_DRAFT } from "./draft";
 import { CheckDialog } from "./editor";
+import { checkText } from "./job-name";
 import { checkLink, fingerprintText } from "./listing";
 import { Address } from "./status";
 
@@ -108,7 +109,7 @@ function RemoveDialog({ check, onDone }: { check: ListedCheck; onDone(): void })
       <p>
         Strobe stops checking{" "}
         <code>
-          <Address text={check.check} />
+          <Address text={checkText(check)} />
         </code>{" "}
         for <b>{check.instance}</b>. Its samples are kept.
         {check.job && " Its URL stops working."}
@@ -173,6 +174,6 @@ function canChange(check: ListedCheck): boolean {
   return canOfferHostChanges() && !check.is_for_all;
 }
 
-function subjectOf({ instance, check }: ListedCheck): string {
-  return `${check} of ${instance}`;
+function subjectOf(check: ListedCheck): string {
+  return `${checkText(check)} of ${check.instance}`;
 }

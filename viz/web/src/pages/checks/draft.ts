@@ -3,6 +3,7 @@
 import type { ListedCheck } from "../../api/generated";
 import { parseLink } from "../../ui/typed-link";
 import { parseLabels, printLabels } from "../alerts/editor/values";
+import { jobLabel, jobName, TITLE_LABEL } from "./job-name";
 import { looksLikeSite, SITES_MAX, splitSites } from "./sites";
 
 export type CheckDraft = Record<
@@ -70,14 +71,15 @@ export const NEW_DRAFT: CheckDraft = {
 };
 
 /** Returns null for a check that the form cannot express. */
-export function draftOf({ instance, check, options }: ListedCheck): CheckDraft | null {
+export function draftOf(listed: ListedCheck): CheckDraft | null {
+  const { instance, check, options } = listed;
   const common = { ...NEW_DRAFT, ...options, host: instance, labels: typedLabels(options["labels"] ?? "") };
   const url = parseListedUrl(check);
 
   // A name that is only the URL's host follows the URL when that is edited.
   if (url) return { ...common, url: check, name: instance === bareHost(url) ? "" : instance };
 
-  const job = /^job:(.+)/.exec(check)?.[1];
+  const job = jobName(listed);
   if (job) return { ...common, kind: "job", job, schedule: common.cron ? "cron" : "every" };
 
   const [, kind = "", port = "", rest = ""] = /^(\w+)(?::(\d+)(.*))?$/.exec(check) ?? [];
@@ -90,7 +92,7 @@ export function cloneDraft(listed: ListedCheck): CheckDraft | null {
   const draft = draftOf(listed);
   if (draft?.kind === "job") {
     // A job without a host is listed under its title.
-    const hasHost = jobLabel(draft.host) !== listed.check;
+    const hasHost = draft.job !== draft.host;
     return hasHost ? { ...draft, job: `${draft.job}-copy` } : { ...draft, job: `${draft.host} copy`, host: "" };
   }
 
@@ -120,7 +122,7 @@ export function requestOf(draft: CheckDraft, edited?: ListedCheck): CheckRequest
     // The broker would read what is around it as an option.
     if (name.includes("=")) throw new Error("A job's name cannot have an equals sign.");
     if (!options.every && !options.cron) throw new Error("Enter the job's schedule.");
-    return { host: draft.host.trim() || name, check: `job:${name}`, options };
+    return edited ? editedJob(edited, options) : { host: draft.host.trim() || name, check: `job:${name}`, options };
   }
   if (draft.kind !== "url") return { host: draft.host.trim(), check: machineCheck(draft, kind), options };
 
@@ -144,28 +146,21 @@ export function findDuplicate(
   return checks.find((listed) => listed.instance === request.host && isRequested(listed, request));
 }
 
-function isRequested({ instance, check }: ListedCheck, request: CheckRequest): boolean {
+/** A job keeps its host and name. The request replaces its labels, so it repeats the one that the form hides. */
+function editedJob(edited: ListedCheck, options: CheckRequest["options"]): CheckRequest {
+  const title = edited.options["labels"]?.split(",").find((pair) => pair.startsWith(`${TITLE_LABEL}=`));
+  const labels = [options.labels, title].filter(Boolean).join(",");
+  return { host: edited.instance, check: edited.check, options: labels ? { ...options, labels } : options };
+}
+
+function isRequested(listed: ListedCheck, request: CheckRequest): boolean {
+  const { check } = listed;
   const [, title] = /^job:(.+)/.exec(request.check) ?? [];
   if (!title) return isSameCheck(check, request.check);
 
-  // The label of a title with other characters ends in a hash, but the title itself names a job that has no host.
+  // The label of a title with other characters ends in a hash, which only the broker computes.
   const isHashed = /[^\w. -]/.test(title);
-  return isHashed ? check.startsWith("job:") && instance === title : check === jobLabel(title);
-}
-
-/** Returns the name of a job, or null for any other check. */
-export function jobName({ instance, check }: Pick<ListedCheck, "instance" | "check">): string | null {
-  const [, label] = /^job:(.+)/.exec(check) ?? [];
-  if (!label) return null;
-
-  // A job without a host is listed under its title, which has the spaces and other characters that its label lacks.
-  const isHashedTitle = /[^\w. -]/.test(instance) && /(^|-)[0-9a-f]{6,}$/.test(label);
-  return isHashedTitle || check === jobLabel(instance) ? instance : label;
-}
-
-/** The broker lists the job "Nightly backup" as `job:Nightly-backup`. */
-function jobLabel(title: string): string {
-  return `job:${title.replaceAll(" ", "-")}`;
+  return isHashed ? jobName(listed) === title : check === jobLabel(title);
 }
 
 function optionsOf(draft: CheckDraft, kind: CheckKind): CheckRequest["options"] {
@@ -194,7 +189,7 @@ function optionValue(name: OptionName, typed: string): string {
 /** The broker lists labels as `a=b,c=d`, without quotes. */
 function typedLabels(listed: string): string {
   const pairs = [...listed.matchAll(/(\w+)=([^,]*)/g)].map(([, name, value]) => [name, value]);
-  return printLabels(Object.fromEntries(pairs));
+  return printLabels(Object.fromEntries(pairs.filter(([name]) => name !== TITLE_LABEL)));
 }
 
 function machineCheck(draft: CheckDraft, kind: CheckKind): string {

@@ -16,6 +16,7 @@ import { currentZoneName } from "../alerts/zone-field";
 import { BrokerCommand, checksCommand, showOutcome } from "./commands";
 import { type CheckDraft, type CheckRequest, findDuplicate, requestOf, splitDraft } from "./draft";
 import { CheckFields } from "./fields";
+import { checkText } from "./job-name";
 
 interface CheckDialogProps {
   /** All checks, as they were when the dialog opened. */
@@ -140,6 +141,6 @@ function isMoved(edited: ListedCheck, { host, check }: CheckRequest): boolean {
   return edited.instance !== host || edited.check !== check;
 }
 
-function duplicateText({ instance, check, is_for_all }: ListedCheck): string {
-  return `${instance} already has the check ${check}${is_for_all ? ", from broker.checks" : ""}.`;
+function duplicateText(listed: ListedCheck): string {
+  return `${listed.instance} already has the check ${checkText(listed)}${listed.is_for_all ? ", from broker.checks" : ""}.`;
 }

@@ -6,6 +6,7 @@ import { link } from "../../app/links";
 import { counted, duration } from "../../ui/format";
 import { joinFacts } from "../../ui/text";
 import type { Tone } from "../../ui/tone";
+import { checkText, TITLE_LABEL } from "./job-name";
 
 export interface CheckId {
   instance: string;
@@ -51,7 +52,7 @@ export function selectChecks(checks: ListedCheck[], filter: CheckFilter, nowMs: 
   const words = filter.words.toLowerCase().split(/\s+/);
   const isMatch = (listed: ListedCheck) => {
     const { instance, check, state, reason } = listed;
-    const text = [instance, check, state, reason, ...labelTexts(listed)].join(" ").toLowerCase();
+    const text = [instance, check, checkText(listed), state, reason, ...labelTexts(listed)].join(" ").toLowerCase();
     return (!filter.state || filter.state === state) && words.every((word) => text.includes(word));
   };
 
@@ -91,7 +92,9 @@ export function settingsText({ options, is_for_all, job }: ListedCheck): string 
 }
 
 export function labelTexts({ labels }: ListedCheck): string[] {
-  return Object.entries(labels).map(([name, value]) => `${name}=${value}`);
+  return Object.entries(labels)
+    .filter(([name]) => name !== TITLE_LABEL)
+    .map(([name, value]) => `${name}=${value}`);
 }
 
 export function latencyText(seconds: number): string {

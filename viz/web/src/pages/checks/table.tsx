@@ -11,6 +11,7 @@ import { type Column, Table } from "../../ui/table";
 import { joinFacts, sentence } from "../../ui/text";
 import { canOfferHostChanges } from "../host/retire";
 import { CheckActions, PinButton } from "./actions";
+import { checkText } from "./job-name";
 import { checkKey, checkLink, expiresSoon, labelTexts, latencyText, settingsText, uptimeText } from "./listing";
 import { loadRecent, type RecentResults } from "./recent";
 import { Address, CheckState, ResultBar, TimeLeft } from "./status";
@@ -60,7 +61,7 @@ function definitionCell(check: ListedCheck): VNode {
           <Address text={check.instance} />
         </b>{" "}
         <code class="clamp" title={check.check}>
-          <Address text={check.check} />
+          <Address text={checkText(check)} />
         </code>
       </a>
       <Hint>{joinFacts(settingsText(check), ...labelTexts(check)) || null}</Hint>

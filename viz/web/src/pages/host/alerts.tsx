@@ -67,7 +67,7 @@ export function HostAlerts({ instance, query }: { instance: string; query: Query
   );
 }
 
-function AlertLine({ alert, listed }: { alert: FiringAlert; listed: FiringAlert[] }): VNode {
+export function AlertLine({ alert, listed }: { alert: FiringAlert; listed: FiringAlert[] }): VNode {
   const isFiring = alert.state === "firing";
   const state = alert.ack ? `acknowledged by ${alert.ack.by}` : isFiring ? alert.severity : alert.state;
   return (

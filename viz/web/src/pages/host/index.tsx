@@ -11,7 +11,7 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { get } from "../../api/client";
 import type { ListedMachine } from "../../api/generated";
 import { useQuery } from "../../api/query";
-import { hostLink, instanceOfId } from "../../app/links";
+import { hostLink, instanceOfId, link } from "../../app/links";
 import { forgetTime, type PageProps, setQuery, useTitle } from "../../app/router";
 import {
   currentWindow,
@@ -24,7 +24,7 @@ import {
 import { backToLive, selectTime, TimeToolbar } from "../../app/time-toolbar";
 import { rangeMs, type TimeWindow } from "../../app/time-window";
 import { useStrobeMarks } from "../../charts/marks";
-import { Switch } from "../../ui/button";
+import { LinkButton, Switch } from "../../ui/button";
 import { DialogOutlet } from "../../ui/dialog";
 import { useAlertMarks } from "./alert-marks";
 import { HostAlerts, useHostAlerts } from "./alerts";
@@ -141,6 +141,11 @@ function Metrics({ id, info, query, isHidden }: MetricsProps): VNode {
       <div hidden={isHidden}>
         <TimeToolbar selection={selection} shown={feed.window} cursorMs={cursorMs}>
           <Switch label="Last week" isOn={week !== null} onToggle={() => setQuery({ lastWeek: week ? null : "1" })} />
+          {info && (
+            <LinkButton href={link("/changes", { ...timeFields(selection), instance: info.instance })}>
+              What changed?
+            </LinkButton>
+          )}
           <SectionLinks titles={sectionTitles(feed, usage)} />
         </TimeToolbar>
         {week && <p class="note last-week-note">{describeLastWeek(lastWeek)}</p>}

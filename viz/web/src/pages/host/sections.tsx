@@ -5,6 +5,7 @@ import type { ListedMachine } from "../../api/generated";
 import { useQuery } from "../../api/query";
 import type { TimeSelection } from "../../app/time-selection";
 import { Loading, Notice } from "../../ui/status";
+import type { Service } from "../services/listing";
 import { ConsumerCard } from "./busiest";
 import { ChartGrid, type ChartGridProps } from "./chart-grid";
 import { GROUPS } from "./chart-specs";
@@ -23,12 +24,25 @@ interface SectionsProps extends Omit<ChartGridProps, "charts"> {
   selection: TimeSelection;
 }
 
-const TITLES = ["Processor", "Memory", "Processes", "Containers", "Disk", "Network", "Kernel", "Hardware", "Latency"];
+const TITLES = [
+  "Processor",
+  "Memory",
+  "Services",
+  "Processes",
+  "Containers",
+  "Disk",
+  "Network",
+  "Kernel",
+  "Hardware",
+  "Latency",
+];
 
 /** The sections that have something to show, in order. */
-export function sectionTitles(feed: HostFeed, { containers, filesystems, hardware, latency }: HostUsage): string[] {
+export function sectionTitles(feed: HostFeed, usage: HostUsage): string[] {
+  const { services, containers, filesystems, hardware, latency } = usage;
   return TITLES.filter((title) => {
     if (title === "Processes") return true;
+    if (title === "Services") return Boolean(services.error || services.data?.length);
     if (title === "Containers") return Boolean(containers.error || containers.data?.containers.length);
     if (title === "Hardware") return hasHardware(hardware);
     if (title === "Latency") return Boolean(latency.data);
@@ -37,9 +51,10 @@ export function sectionTitles(feed: HostFeed, { containers, filesystems, hardwar
 }
 
 export function HostSections({ info, usage, selection, ...grid }: SectionsProps): VNode {
-  const { containers, filesystems, latency } = usage;
+  const { services, containers, filesystems, latency } = usage;
   const isEmpty = grid.feed.isEmpty.value;
   const tables: Record<string, ComponentChildren> = {
+    Services: failure("services", services.error) ?? (services.data && <LazyServices services={services.data} />),
     Processes:
       info &&
       (["process", "cgroup"] as const).map((kind) => (
@@ -74,6 +89,12 @@ export function HostSections({ info, usage, selection, ...grid }: SectionsProps)
       })}
     </>
   );
+}
+
+/** Its code has arrived with that which loaded the services. */
+function LazyServices({ services }: { services: Service[] }): VNode {
+  const { data: module } = useQuery(() => import("../services/of-host"), []);
+  return module ? <module.ServiceTable services={services} labelledBy={sectionId("Services")} /> : <Loading />;
 }
 
 function LazyLatency(props: LatencyProps): VNode {

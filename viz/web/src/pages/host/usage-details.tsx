@@ -2,6 +2,7 @@
 
 import type { ComponentChildren, VNode } from "preact";
 import { queryFigures, valuesAtSteps } from "../../api/figures";
+import type { QueryRange, Series } from "../../api/promql";
 import { useQuery } from "../../api/query";
 import { type ChartSubject, logsLink } from "../../app/log-links";
 import { type ChartData, COLOR_COUNT } from "../../charts/data";
@@ -68,11 +69,15 @@ function Chart({ chart, coverage, subject }: { chart: UsageChart } & Omit<UsageD
 async function loadChart(chart: UsageChart, coverage: Coverage, signal: AbortSignal): Promise<ChartData> {
   const steps = stepsOf(coverage, POINTS);
   const { series } = await queryFigures(chart.lines(stepRange(coverage, steps)), steps, signal);
-  const lines = Object.entries(series).flatMap(([name, all]) =>
-    all.map((one) => ({ name: joinFacts(name, one.labels["pid"]), values: valuesAtSteps(one, steps) })),
+  const named = Object.entries(series).flatMap(([name, all]) =>
+    all.map((one) => ({ name: joinFacts(name, one.labels["pid"]), series: one })),
   );
+  return linesData(named, steps);
+}
 
-  // There may be more processes of one name than colours.
+/** Makes a line of each series. If there are more than colours, the highest are kept. */
+export function linesData(named: { name: string; series: Series }[], steps: QueryRange): ChartData {
+  const lines = named.map(({ name, series }) => ({ name, values: valuesAtSteps(series, steps) }));
   const peakOf = ({ values }: (typeof lines)[number]) => Math.max(...values.map((value) => value ?? 0));
   const drawn = lines.length > COLOR_COUNT ? lines.sort((a, b) => peakOf(b) - peakOf(a)).slice(0, COLOR_COUNT) : lines;
   const times = drawn[0]?.values.map((_, at) => steps.start + at * steps.step) ?? [];

@@ -4,6 +4,7 @@ import type { ListedMachine } from "../../api/generated";
 import { type QueryResult, useQuery } from "../../api/query";
 import { currentWindow, selectionKey, type TimeSelection } from "../../app/time-selection";
 import { rangeMs, type TimeWindow } from "../../app/time-window";
+import type { Service } from "../services/listing";
 import { type Consumers, loadConsumers } from "./consumers";
 import { type ContainerList, loadContainers } from "./container-usage";
 import { type Coverage, loadCoverage } from "./coverage";
@@ -14,6 +15,8 @@ import type { HardwareReport } from "./hardware/report";
 export interface HostUsage {
   process: QueryResult<Consumers | null>;
   cgroup: QueryResult<Consumers | null>;
+  /** As last reported, whatever the window. */
+  services: QueryResult<Service[]>;
   containers: QueryResult<ContainerList>;
   filesystems: QueryResult<FilesystemList | null>;
   hardware: QueryResult<HardwareReport | null>;
@@ -36,6 +39,11 @@ export function useHostUsage(info: ListedMachine | undefined, selection: TimeSel
       loadConsumers("process", instance!, window, signal),
     ),
     cgroup: useWindowQuery(instance, selection, (window, signal) => loadConsumers("cgroup", instance!, window, signal)),
+    services: useQuery(
+      async (signal) => (await import("../services/of-host")).loadHostServices(info!, signal),
+      [instance, info?.state],
+      { everyMs: REFRESH_MS_MIN, isEnabled: info !== undefined, keepsData: true },
+    ),
     containers: useWindowQuery(instance, selection, (window, signal) => loadContainers(host, window, signal)),
     filesystems: useWindowQuery(instance, selection, (window, signal) => loadLastFilesystems(host, window, signal)),
     // Its code is kept out of the page's first load.

@@ -181,8 +181,8 @@ function cellsOf<Row>(row: Row, columns: readonly RankedColumn<Row>[]): VNode[] 
   ));
 }
 
-function looks<Row>({ kind, hiddenOn }: RankedColumn<Row>) {
-  return { "data-kind": kind, "data-hidden-on": hiddenOn };
+function looks<Row>({ key, kind, hiddenOn }: RankedColumn<Row>) {
+  return { "data-column": key, "data-kind": kind, "data-hidden-on": hiddenOn };
 }
 
 function describeCount({ shown, matching, all }: Record<"shown" | "matching" | "all", number>): string {

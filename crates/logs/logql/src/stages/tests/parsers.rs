@@ -46,7 +46,8 @@ fn logfmt_skips_or_reports_malformed_pairs() {
         | logfmt ¦ a=1  b="x \"y\"" c.d=/p\n 9=z ¦ _9=z; a=1; b=x "y"; c_d=/p\n
         | logfmt ¦ flag a= b="" c=1 c=2 host=x ¦ c=1; host_extracted=x
         | logfmt --keep-empty ¦ flag a= b=1 ¦ a=; b=1; flag=
-        | logfmt ¦ =1 a=b=c d"e=2 f=3 g="open h=4 ¦ f=3
+        | logfmt ¦ =1 a=b=c d"e=2 f=3 g="open h=4 ¦ a=b=c; f=3
+        | logfmt ¦ uri=/search?q=1 id=YWJjZA== x=a"b ¦ id=YWJjZA==; uri=/search?q=1; x=a"b
         | logfmt --strict ¦ a=1 b=c=d e=2 ¦ __error__=LogfmtParserErr; a=1
         | logfmt --strict ¦ =1 ¦ __error__=LogfmtParserErr
         | logfmt --strict ¦ a"b=1 ¦ __error__=LogfmtParserErr

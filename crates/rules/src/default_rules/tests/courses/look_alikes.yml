@@ -303,3 +303,28 @@ cable on a host with a degraded bond:
   cases:
     it belongs to the bond: {from: {'node_network_flags{device="eth2"}': 6147}, steps: [&unplugged [20m, {'node_network_carrier{device="eth2"}': 0}]], heard: ''}
     it does not: {steps: [*unplugged], heard: +}
+
+site:
+  rule: RequestsFailing
+  labels: {job: node, instance: web, service: nginx, log: access.log}
+  from: {&served 'strobe_http_requests_total{status="200"}': +10/s, &refused 'strobe_http_requests_total{status="502"}': +0/s}
+  cases:
+    a deploy: {steps: [[12s, {*served : +0/s, *refused : +10/s}], [10m, {}]], times: 3, heard: ''}
+    a deploy of an idle site: {from: {*served : +0/s}, steps: [[12s, {*refused : +10/s}], [10m, {}]], heard: ''}
+    one failure of an idle site: {from: {*served : +0/s}, steps: [[6s, {*refused : +0.1667/s}], [10m, {}]], heard: ''}
+    a scanner: {steps: [[20m, {'strobe_http_requests_total{status="404"}': +50/s}]], heard: ''}
+    a third fails: {steps: [[135s, {*served : +6.7/s, *refused : +3.3/s}]], heard: +}
+
+database with an agent and an exporter:
+  rule: DatabaseDown
+  labels: {}
+  from:
+    &exported 'pg_up{instance="db:9187",job="postgres"}': 1
+    &read 'pg_up{instance="db",job="node",service="postgres"}': 1
+    &well 'strobe_service_down{instance="db",job="node",service="postgres"}': 0
+  cases:
+    a restart: {steps: [[1m, {*exported : 0}], [10m, {}]], heard: ''}
+    only the exporter fails: {steps: [[3m, {*exported : 0}]], heard: +}
+    it is killed:
+      steps: [[20m, {*exported : 0, *read : 0, *well : absent, 'strobe_service_down{instance="db",job="node",service="postgres",reason="was killed"}': 1}], [5m, {}]]
+      heard: +-

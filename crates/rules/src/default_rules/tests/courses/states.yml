@@ -46,6 +46,62 @@ host:
       worst: {'node_filesystem_avail_bytes{mountpoint="/run"}': 0}
     OomKills: {line: 'Memory cgroup out of memory: Killed process 71 (java) total-vm:9kB'}
 
+PostgreSQL:
+  labels: {job: node, instance: web, service: postgresql}
+  healthy:
+    pg_up: 1
+    strobe_service_down: 0
+    strobe_service_out_of_connections: 0
+    strobe_service_lock_waiters: 0
+    strobe_service_replication_stopped: 0
+    pg_replication_lag_seconds: 0
+    pg_settings_max_connections: 100
+    pg_settings_superuser_reserved_connections: 3
+    'pg_stat_activity_count{datname="shop",state="idle"}': 70
+    strobe_service_open_fds: 600
+    strobe_service_max_fds: 1024
+  faults:
+    DatabaseDown:
+      state: {pg_up: 0, strobe_service_down: absent, 'strobe_service_down{reason="does not respond"}': 1}
+      worst: {'strobe_service_down{reason="does not respond"}': absent, 'strobe_service_down{reason="was killed"}': 1}
+    DatabaseLocked:
+      state: {strobe_service_lock_waiters: 5, 'strobe_service_lock_blocker{user="alice",application="psql"}': 1}
+      worst: {strobe_service_lock_waiters: 90, 'strobe_service_lock_blocker{user="alice",application="psql"}': absent}
+    DatabaseConnectionsExhausted:
+      state: {'pg_stat_activity_count{datname="shop",state="idle"}': 97}
+      worst: {'pg_stat_activity_count{datname="shop",state="idle"}': absent, strobe_service_out_of_connections: 1}
+    ReplicationStopped: {state: {strobe_service_replication_stopped: 1}}
+    ReplicationLagging:
+      state: {pg_replication_lag_seconds: +0.5/s}
+      worst: {pg_replication_lag_seconds: 86400}
+      paused: {pg_replication_lag_seconds: +0/s}
+    DescriptorsExhausted: {state: {strobe_service_open_fds: 1000}}
+
+Redis:
+  labels: {job: node, instance: web, service: redis-server}
+  healthy:
+    redis_up: 1
+    'redis_errors_total{err="OOM"}': +0/s
+    redis_rdb_last_bgsave_status: 1
+    redis_aof_last_write_status: 1
+  faults:
+    RedisOutOfMemory: {state: {'redis_errors_total{err="OOM"}': +1/s}}
+    RedisCannotSave: {state: {redis_rdb_last_bgsave_status: 0}, worst: {redis_aof_last_write_status: 0}}
+
+web server:
+  labels: {job: node, instance: web, service: nginx, log: /var/log/nginx/access.log}
+  healthy:
+    'strobe_http_requests_total{status="200"}': +10/s
+    'strobe_http_requests_total{status="500"}': +0.05/s
+    'strobe_http_requests_total{status="502"}': +0/s
+    strobe_http_median_duration_seconds: 0.02
+    strobe_http_usual_duration_seconds: 0.02
+  faults:
+    RequestsFailing:
+      state: {'strobe_http_requests_total{status="500"}': +5/s}
+      worst: {'strobe_http_requests_total{status="200"}': +0/s, 'strobe_http_requests_total{status="502"}': +20/s}
+    RequestsSlow: {state: {strobe_http_median_duration_seconds: 0.2}}
+
 file system:
   labels: {job: node, instance: web, device: /dev/sda1, mountpoint: /data, fstype: ext4}
   healthy:

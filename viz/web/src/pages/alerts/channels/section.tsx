@@ -2,9 +2,11 @@
 
 import { get } from "../../../api/client";
 import { strobeCommand } from "../../../api/command";
-import type { ListedDelivery, ListedRota } from "../../../api/generated";
+import type { ChannelList, ListedDelivery, ListedRota } from "../../../api/generated";
 import { useQuery } from "../../../api/query";
 import type { Params } from "../../../api/route-types";
+import { unroutedTitle } from "../../../api/unrouted-text";
+import { alertsLink } from "../../../app/links";
 import { currentQuery } from "../../../app/router";
 import { Actions } from "../../../ui/button";
 import { Copyable } from "../../../ui/copyable";
@@ -14,7 +16,7 @@ import { currentOffset, FilterChips, Pager } from "../../../ui/list-controls";
 import { POLLED_LIST, QueryView } from "../../../ui/query-view";
 import { Hint, Tag } from "../../../ui/status";
 import { joinFacts, shortTime } from "../../../ui/text";
-import { Warnings } from "../parts";
+import { labelList, Warnings } from "../parts";
 import { ChannelRow } from "./channel-row";
 import { AddChannelButton, ExportChannelsButton, managesChannels } from "./dialogs";
 import { channelName, notificationContent, STATUSES, sendingWarnings } from "./text";
@@ -27,9 +29,10 @@ export function ChannelsSection() {
 
   return (
     <QueryView subject="channels" query={query}>
-      {({ channels, warnings, rotas, log }) => (
+      {({ list, channels, rotas, log }) => (
         <>
-          <Warnings warnings={warnings} />
+          <Warnings warnings={sendingWarnings(list)} />
+          {channels.length > 0 && list.unrouted_alerts > 0 && <UnroutedAlerts list={list} />}
           {rotas.length > 0 && (
             <ListCard title="On call">
               {rotas.map((rota) => (
@@ -72,7 +75,24 @@ async function load(logPage: Params<"GET", "/api/strobe/v1/channels/log">, signa
   ]);
   const { channels } = list;
   channels.sort((a, b) => Number(b.is_failing) - Number(a.is_failing));
-  return { channels, warnings: sendingWarnings(list), rotas, log };
+  return { list, channels, rotas, log };
+}
+
+/** The labels are shown because they are what a channel's filter must match. */
+function UnroutedAlerts({ list: { unrouted, unrouted_alerts: total } }: { list: ChannelList }) {
+  return (
+    <ListCard title="Not sent" name="unrouted">
+      {unrouted.map((alert) => (
+        <li key={alert.fingerprint} class="entry">
+          <div class="entry-main">
+            <a href={alertsLink("", { alert: alert.fingerprint })}>{unroutedTitle(alert)}</a>
+            {labelList(alert.labels)}
+          </div>
+        </li>
+      ))}
+      {unrouted.length < total && <li class="entry hint">and {total - unrouted.length} more</li>}
+    </ListCard>
+  );
 }
 
 function ChannelActions({ hasAdded }: { hasAdded: boolean }) {

@@ -16,6 +16,7 @@ export type ConditionDraft = ReturnType<typeof blankCondition>;
 export type RuleDraft = ReturnType<typeof blankDraft>;
 
 const KINDS = ["threshold", "trend", "anomaly", "stopped", "combination", "firing", "expr"];
+const WORKLOAD_KINDS = ["container", "service", "process", "port"];
 
 export function blankCondition() {
   return {
@@ -23,7 +24,7 @@ export function blankCondition() {
     metric: Object.keys(PRESETS)[0]!,
     hosts: "",
     where: "",
-    /** `container` or `service`. */
+    /** One of `WORKLOAD_KINDS`. */
     workloadKind: "container",
     workload: "",
     side: "above",
@@ -72,7 +73,12 @@ export function hasPendingPeriod(kind: string): boolean {
   return !["anomaly", "keyword", "absence", "new_pattern"].includes(kind);
 }
 
-/** A rule about a container or service lists its hosts anyway, and the result of a log rule may name none. */
+/** The agent reports these without a further collector, so the form offers them apart from containers and services. */
+export function isProcessOrPort({ workloadKind }: ConditionDraft): boolean {
+  return workloadKind === "process" || workloadKind === "port";
+}
+
+/** A `stopped` rule lists its hosts anyway, and the result of a log rule may name none. */
 function hasExceptions(kind: string): boolean {
   return kind !== "stopped" && !isLogKind(kind);
 }
@@ -180,7 +186,8 @@ function writtenCondition(draft: ConditionDraft): WrittenRule {
       };
     }
     case "stopped": {
-      const name = needed(draft.workload, `the name of the ${draft.workloadKind}`).trim();
+      const what = draft.workloadKind === "port" ? "the port" : `the name of the ${draft.workloadKind}`;
+      const name = needed(draft.workload, what).trim();
       return {
         stopped: { [draft.workloadKind]: name, hosts: commaList(needed(draft.hosts, "the hosts where it must run")) },
       };
@@ -200,7 +207,7 @@ function conditionOf(written: WrittenRule): ConditionDraft {
   const keys = (written[kind] ?? {}) as WrittenRule;
   const text = (name: string, otherwise = "") => String(keys[name] ?? otherwise);
   if (kind === "stopped") {
-    const workloadKind = "service" in keys ? "service" : "container";
+    const workloadKind = WORKLOAD_KINDS.find((name) => name in keys) ?? "container";
     return { ...draft, workloadKind, workload: text(workloadKind), hosts: listText(keys["hosts"]) };
   }
 

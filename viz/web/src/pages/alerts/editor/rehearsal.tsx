@@ -10,7 +10,7 @@ import { Warnings } from "../parts";
 import { describeRule } from "../rules/meaning";
 import { IncompleteError } from "./draft";
 import { RehearsalResult } from "./rehearsal-result";
-import { budgetOf, compile, rehearse } from "./requests";
+import { budgetOf, compile, rehearse, withBlindRules } from "./requests";
 import { type EditorState, sourceOf } from "./state";
 import type { WrittenRule } from "./values";
 
@@ -87,7 +87,7 @@ function Expression({ compiled }: { compiled: DescribedRule | Error }) {
         <summary>Expression</summary>
         <pre>{compiled.expression}</pre>
       </details>
-      <Warnings warnings={compiled.warnings} />
+      <Warnings warnings={withBlindRules(compiled.blind_rules, compiled.warnings)} />
     </>
   );
 }

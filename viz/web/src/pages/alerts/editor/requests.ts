@@ -36,3 +36,8 @@ export function shortfall({ is_shortened, from_ms, to_ms }: RehearsalReport): st
     `The noise check ran out of time or memory, and covers only the last ${duration(to_ms - from_ms)}. The rule may have fired often before that.`,
   ];
 }
+
+/** Puts the rules that cannot fire first, and leaves out the warnings that only repeat their reasons. */
+export function withBlindRules(blindRules: string[], warnings: string[]): string[] {
+  return [...blindRules, ...warnings.filter((warning) => !blindRules.some((blind) => blind.endsWith(warning)))];
+}

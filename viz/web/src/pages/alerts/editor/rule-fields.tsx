@@ -9,16 +9,17 @@ import { HostsField } from "../pickers";
 import { defaultSummary, withoutTemplates } from "../rules/meaning";
 import { CombinationFields } from "./combination-fields";
 import { ConditionFields, METRIC_LIST_ID } from "./condition-fields";
-import { hasPendingPeriod, type RuleDraft, writtenRule } from "./draft";
+import { hasPendingPeriod, isProcessOrPort, type RuleDraft, writtenRule } from "./draft";
 import { bindTexts, type DraftProps } from "./draft-props";
 import { isLogKind, LOG_KINDS } from "./log-draft";
 import { LogFields } from "./log-fields";
 
-const SOURCES = { metrics: "Metrics", stopped: "Container or service", logs: "Logs" };
+const SOURCES = { metrics: "Metrics", stopped: "Container or service", gone: "Process or port is gone", logs: "Logs" };
 /** A log condition has a window of its own, so the pending period that suits a metric would only delay it. */
-const SOURCE_DEFAULTS: Record<string, { kind: string; pending: string }> = {
+const SOURCE_DEFAULTS: Record<string, { kind: string; pending: string; workloadKind?: string }> = {
   metrics: { kind: "threshold", pending: "5m" },
-  stopped: { kind: "stopped", pending: "1m" },
+  stopped: { kind: "stopped", pending: "1m", workloadKind: "container" },
+  gone: { kind: "stopped", pending: "1m", workloadKind: "process" },
   logs: { kind: "keyword", pending: "" },
 };
 const KINDS = {
@@ -34,6 +35,7 @@ const EXPLANATIONS: Record<string, string> = {
   anomaly: "Fires when a host behaves unusually, based on its agent's anomaly scores. Every field is optional.",
   combination: "Fires when several conditions are true together. If one is an anomaly, leave “Pending period” empty.",
   stopped: "Fires when a container or a systemd service stops on one of these hosts, until it runs again.",
+  gone: "Fires when a process ends or a TCP port closes on one of these hosts, until it is back. Needs no systemd.",
   expr: "Fires for each series that the expression returns.",
   keyword: "Fires as soon as a matching line arrives, and resolves after a time window without one.",
   rate: "Fires when the number of matching lines in a time window crosses a threshold.",
@@ -69,10 +71,11 @@ function ConditionCard({ draft, onChange }: DraftProps) {
     <HostsField label="Except hosts" placeholder="none" {...bindTexts({ draft, onChange })("exceptHosts")} />
   );
   const isStopped = condition.kind === "stopped";
+  const isGone = isStopped && isProcessOrPort(condition);
   const isLogs = isLogKind(condition.kind);
   const chooseSource = (source: string) => {
-    const { kind, pending } = SOURCE_DEFAULTS[source]!;
-    onChange({ ...draft, condition: { ...condition, kind }, texts: { ...draft.texts, for: pending } });
+    const { pending, ...defaults } = SOURCE_DEFAULTS[source]!;
+    onChange({ ...draft, condition: { ...condition, ...defaults }, texts: { ...draft.texts, for: pending } });
   };
   return (
     <section class="sheet padded column">
@@ -80,13 +83,13 @@ function ConditionCard({ draft, onChange }: DraftProps) {
       <RadioGroup
         label="Data source"
         choices={SOURCES}
-        value={isLogs ? "logs" : isStopped ? "stopped" : "metrics"}
+        value={isLogs ? "logs" : isGone ? "gone" : isStopped ? "stopped" : "metrics"}
         onValue={chooseSource}
       />
       {!isStopped && (
         <RadioGroup label="Rule type" choices={isLogs ? LOG_KINDS : KINDS} {...bindFields(condition, change)("kind")} />
       )}
-      <Hint>{EXPLANATIONS[condition.kind]}</Hint>
+      <Hint>{EXPLANATIONS[isGone ? "gone" : condition.kind]}</Hint>
       {isLogs ? (
         <LogFields draft={draft} onChange={onChange} />
       ) : condition.kind === "combination" ? (

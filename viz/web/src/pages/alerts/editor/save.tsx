@@ -5,26 +5,26 @@ import { alertsLink } from "../../../app/links";
 import { FormDialog, openDialog } from "../../../ui/dialog";
 import { toast } from "../../../ui/toast";
 import { Warnings } from "../parts";
-import { budgetOf, compile, loadRuleFile, rehearse, shortfall } from "./requests";
+import { budgetOf, compile, loadRuleFile, rehearse, shortfall, withBlindRules } from "./requests";
 import { discardDraft, type EditorState, sourceOf } from "./state";
 
 /** `signal` is aborted when the page is left. */
 export async function saveRule(state: EditorState, isLongCheck: boolean, signal: AbortSignal): Promise<void> {
   const { original } = state;
-  const { yaml, file, missing_data: missingData } = await compile(sourceOf(state), signal);
+  const { yaml, file, missing_data: missingData, blind_rules: blindRules } = await compile(sourceOf(state), signal);
   const save = async () => {
     await postJson("/api/strobe/v1/rules/save", { name: original?.name ?? file, yaml, create: !original });
     toast("Saved. The rule is now active.");
     leaveEditor();
   };
 
-  const warnings = [
+  const warnings = withBlindRules(blindRules, [
     ...new Set([
       ...(missingData === null ? [] : [missingData]),
       ...(await noiseWarnings(yaml, isLongCheck, signal)),
       ...(await conflictWarnings(original, signal)),
     ]),
-  ];
+  ]);
   if (signal.aborted) return;
   if (warnings.length === 0) return save();
   openDialog(

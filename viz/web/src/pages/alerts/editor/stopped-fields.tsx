@@ -1,4 +1,4 @@
-// The fields of a rule that fires when a container or a systemd service stops.
+// The fields of a rule that fires when a container, a systemd service or a process stops, or a port closes.
 
 import { useId, useLayoutEffect, useRef } from "preact/hooks";
 import { strobeCommand } from "../../../api/command";
@@ -9,26 +9,66 @@ import { useDebounced } from "../../../ui/use-debounced";
 import { commaList, commaText } from "../matchers";
 import { HostsField, TYPING_MS, useSeriesLabels } from "../pickers";
 import type { ConditionProps } from "./condition-fields";
+import { isProcessOrPort } from "./draft";
 
-const WORKLOAD_KINDS = { container: "Container", service: "Service" };
+interface WorkloadSource {
+  fieldLabel: string;
+  /** The label that has a workload's name. */
+  nameLabel: string;
+  /** The names that are suggested, as a regular expression. */
+  namePattern: string;
+  /** Returns a query for the matching workloads that run now. */
+  running(matcher: string): string;
+  /** A query for a series on each host that reports such workloads. */
+  reporting: string;
+}
+
+const MANAGED_KINDS = { container: "Container", service: "Service" };
+const PROCESS_KINDS = { process: "Process", port: "TCP port" };
+const SOURCES: Record<string, WorkloadSource> = {
+  container: {
+    fieldLabel: "Container name",
+    nameLabel: "name",
+    namePattern: ".+",
+    running: (matcher) => `container_last_seen{${matcher}}`,
+    reporting: 'node_scrape_collector_success{collector="container"}',
+  },
+  service: {
+    fieldLabel: "Service name",
+    nameLabel: "name",
+    namePattern: ".+[.]service",
+    running: (matcher) => `node_systemd_unit_state{${matcher},state="active"} == 1`,
+    reporting: "node_systemd_units",
+  },
+  process: {
+    fieldLabel: "Process name",
+    nameLabel: "service",
+    namePattern: ".+",
+    running: (matcher) => `strobe_service_processes{${matcher}}`,
+    reporting: "strobe_service_processes",
+  },
+  port: {
+    fieldLabel: "Port",
+    nameLabel: "port",
+    namePattern: ".+",
+    running: (matcher) => `strobe_service_listener{${matcher}}`,
+    reporting: "strobe_service_processes",
+  },
+};
 
 export function StoppedFields({ condition, onChange }: ConditionProps) {
   const bind = bindFields(condition, onChange);
   const isService = condition.workloadKind === "service";
+  const source = SOURCES[condition.workloadKind]!;
+  const { nameLabel, running } = source;
   const listId = useId();
 
-  const running = (matcher: string) =>
-    isService ? `node_systemd_unit_state{${matcher},state="active"} == 1` : `container_last_seen{${matcher}}`;
-  const all = running(isService ? 'name=~".+[.]service"' : 'name!=""');
-  const names = useLabelValues("name", all);
-  const reporting = useLabelValues(
-    "instance",
-    isService ? "node_systemd_units" : 'node_scrape_collector_success{collector="container"}',
-  );
+  const names = useLabelValues(nameLabel, running(`${nameLabel}=~"${source.namePattern}"`));
+  const reporting = useLabelValues("instance", source.reporting);
 
   const name = useDebounced(condition.workload.trim(), TYPING_MS);
   const fullName = isService && names?.includes(`${name}.service`) ? `${name}.service` : name;
-  const runsOn = useLabelValues("instance", name && running(`name=${JSON.stringify(fullName)}`));
+  const runsOn = useLabelValues("instance", name && running(`${nameLabel}=${JSON.stringify(fullName)}`));
 
   // The hosts follow the name until the user changes them.
   const suggested = useRef("");
@@ -42,16 +82,13 @@ export function StoppedFields({ condition, onChange }: ConditionProps) {
   const hosts = commaList(useDebounced(condition.hosts, TYPING_MS));
   const silent = hosts.filter((host) => reporting && !reporting.includes(host));
   const stopped = hosts.filter((host) => reporting?.includes(host) && runsOn && !runsOn.includes(host));
+  const fault = condition.workloadKind === "port" ? `Port ${name} is not open` : `${name} is not running`;
+  const isProcess = isProcessOrPort(condition);
   return (
     <div class="column">
       <FieldRow>
-        <SelectField label="Watch a" choices={WORKLOAD_KINDS} {...bind("workloadKind")} />
-        <TextField
-          label={isService ? "Service name" : "Container name"}
-          spellcheck={false}
-          list={listId}
-          {...bind("workload")}
-        />
+        <SelectField label="Watch a" choices={isProcess ? PROCESS_KINDS : MANAGED_KINDS} {...bind("workloadKind")} />
+        <TextField label={source.fieldLabel} spellcheck={false} list={listId} {...bind("workload")} />
       </FieldRow>
       <datalist id={listId}>
         {names?.map((known) => (
@@ -59,9 +96,19 @@ export function StoppedFields({ condition, onChange }: ConditionProps) {
         ))}
       </datalist>
       <HostsField label="Hosts" placeholder="where it must run" {...bind("hosts")} />
-      {stopped.length > 0 && <Notice tone="warn">{`${name} is not running on ${stopped.join(", ")} now.`}</Notice>}
-      {(reporting?.length === 0 || silent.length > 0) && <CollectorAdvice isService={isService} hosts={silent} />}
+      {stopped.length > 0 && <Notice tone="warn">{`${fault} on ${stopped.join(", ")} now.`}</Notice>}
+      {(reporting?.length === 0 || silent.length > 0) &&
+        (isProcess ? <DiscoveryAdvice hosts={silent} /> : <CollectorAdvice isService={isService} hosts={silent} />)}
     </div>
+  );
+}
+
+function DiscoveryAdvice({ hosts }: { hosts: string[] }) {
+  return (
+    <Notice tone="warn">
+      No processes or ports are reported by {hosts.join(", ") || "any host"}. Check that the agent is up to date, and
+      that <code>agent.find_services</code> is on.
+    </Notice>
   );
 }
 

@@ -3,17 +3,19 @@
 import { toneOf } from "../../../api/alert-summary";
 import { summaryOf, valueText } from "../../../api/alert-text";
 import { now } from "../../../api/clock";
-import type { FiringAlert, FiringRule } from "../../../api/generated";
+import type { FiringAlert, FiringRule, ListedRule } from "../../../api/generated";
 import { alertsLink } from "../../../app/links";
 import { logsLink, subjectOfLabels } from "../../../app/log-links";
 import { moment } from "../../../ui/format";
 import { FactList } from "../../../ui/list";
+import { ChangesLink } from "../changes-link";
 import { chartStart } from "../chart-window";
 import { HostLink } from "../host-link";
 import { matchersOf, narrowed } from "../labels";
 import { labelList, userLink } from "../parts";
 import { chartOf, RuleChart, useRule } from "../rules/chart";
 import { DefaultRuleActions, useDefaultRules } from "../rules/defaults";
+import { ServiceLink } from "../service-link";
 import { TargetLink } from "../target-link";
 import { AlertLines, isAboutLogs } from "./alert-lines";
 
@@ -23,6 +25,7 @@ const LOGS_BEFORE_MS = 3_600_000;
 
 export function AlertDetails({ alert }: { alert: FiringAlert }) {
   const { rule, ack } = alert;
+  const listed = useRule(rule?.id ?? null);
 
   // The space keeps an annotation from replacing a fact of the same name.
   const annotations = Object.entries(alert.annotations)
@@ -46,9 +49,10 @@ export function AlertDetails({ alert }: { alert: FiringAlert }) {
           <Advice alert={alert} />
           <FactList facts={facts} />
         </div>
-        {rule && <AlertChart alert={alert} rule={rule} />}
+        {rule && <AlertChart alert={alert} rule={rule} listed={rule.meaning ? null : listed} />}
       </div>
       <p class="links">
+        <ChangesLink alert={alert} rule={listed} />
         {rule ? (
           <a href={alertsLink("rules", { rule: rule.id })}>View rule</a>
         ) : (
@@ -58,6 +62,7 @@ export function AlertDetails({ alert }: { alert: FiringAlert }) {
         <a href={alertsLink("", { alert: alert.fingerprint })}>Link to this alert</a>
         <ContainerLogsLink alert={alert} />
         <HostLink instance={alert.host} />
+        <ServiceLink labels={alert.labels} />
         <TargetLink labels={alert.labels} />
       </p>
       {rule?.meaning && <RuleActions alert={alert} />}
@@ -86,9 +91,14 @@ function Advice({ alert }: { alert: FiringAlert }) {
   );
 }
 
-function AlertChart({ alert, rule }: { alert: FiringAlert; rule: FiringRule }) {
-  // The broker has titled the chart of a default rule, and narrowed it to the alert.
-  const listed = useRule(rule.meaning ? null : rule.id);
+interface AlertChartProps {
+  alert: FiringAlert;
+  rule: FiringRule;
+  /** Undefined while it loads. Null for a default rule: the broker has titled its chart, and narrowed it to the alert. */
+  listed: ListedRule | null | undefined;
+}
+
+function AlertChart({ alert, rule, listed }: AlertChartProps) {
   const chart = chartOf(rule, listed?.form);
   if (!chart || listed === undefined) return null;
 

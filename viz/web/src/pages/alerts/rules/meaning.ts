@@ -15,7 +15,11 @@ const CLAUSES: Record<string, (keys: WrittenRule) => string> = {
     return `${nameOf(keys)} will ${verb} to ${amount(keys, keys[`${verb}s_to`])} within ${keys["within"]}`;
   },
   anomaly: ({ metric, by }) => `${metric ?? "A host"} behaves unusually${by ? ` across a ${by}` : ""}`,
-  stopped: ({ container, service }) => `${container ? `Container ${container}` : `Service ${service}`} is not running`,
+  stopped: ({ container, service, process, port }) => {
+    if (port) return `Port ${port} is not open`;
+    if (process) return `Process ${process} is not running`;
+    return `${container ? `Container ${container}` : `Service ${service}`} is not running`;
+  },
   combination: ({ all, any, none }) => {
     const required = describeParts(all, " and ");
     const alternatives = describeParts(any, " or ");

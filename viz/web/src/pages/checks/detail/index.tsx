@@ -12,7 +12,8 @@ import { Page } from "../../../ui/page";
 import { QueryView } from "../../../ui/query-view";
 import { EmptyState } from "../../../ui/status";
 import { CheckActions, PinButton } from "../actions";
-import { isSameCheck, jobName } from "../draft";
+import { isSameCheck } from "../draft";
+import { jobName } from "../job-name";
 import { checkKey, fingerprintText, LIST_POLLING, labelTexts, latencyText, settingsText } from "../listing";
 import { Address, CheckState } from "../status";
 import { CertificatesCard } from "./certificates-card";
@@ -32,7 +33,7 @@ export default function CheckPage(): VNode {
 
   return (
     <Page
-      title={jobName({ instance: host, check: wanted }) ?? (host || "Check")}
+      title={jobName(check ?? { instance: host, check: wanted }) ?? (host || "Check")}
       class="column check-page"
       actions={check && <CheckActions check={check} checks={checks} place="detail" />}
     >
