@@ -299,7 +299,7 @@ test("a query becomes a panel, which a viewer sees but cannot change", async () 
   });
 
   const act = async (page) => {
-    await shows(page, "min(queue_length)", QUEUES.mail);
+    await shows(page, "Minimum queue length", QUEUES.mail);
     await press(page, "More");
     assert.deepEqual(await page.locator(".menu-item").allInnerTexts(), [
       "Kiosk mode",

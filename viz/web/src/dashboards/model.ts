@@ -52,6 +52,8 @@ export interface Panel extends JsonObject {
   repeat?: string;
   repeatDirection?: "h" | "v";
   maxPerRow?: number;
+  /** Strobe's own: the names of series say which query they are from. See `queryNames`. */
+  namesQueries?: boolean;
   /** Rows only. A collapsed row holds its panels. */
   collapsed?: boolean;
   panels?: Panel[];

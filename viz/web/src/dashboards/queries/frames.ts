@@ -80,14 +80,20 @@ function valueField(query: PlannedQuery, { labels, values }: Series): Field {
 }
 
 /** Returns "" where `displayName` should choose. */
-function legendOf({ legendFormat, language, expr }: PlannedQuery, labels: Labels): string {
+function legendOf({ legendFormat, language, expr, name: queryName }: PlannedQuery, labels: Labels): string {
   const isAuto = legendFormat === "__auto";
   if (legendFormat && !isAuto) return renderLegend(legendFormat, labels) || (language === "promql" ? expr : "");
-  if (Object.keys(labels).length === 0) return language === "promql" ? expr : "{}";
-  if (isAuto && language === "promql") return "";
 
   const { __name__: name = "", ...others } = labels;
-  return name + formatLabels(others);
+  const fullName = name + formatLabels(others);
+  if (queryName && !saysName(name, queryName)) return fullName ? `${queryName}: ${fullName}` : queryName;
+  if (!fullName) return language === "promql" ? expr : "{}";
+  return isAuto && language === "promql" ? "" : fullName;
+}
+
+/** A series that still has its metric's name may need no other. */
+function saysName(metric: string, queryName: string): boolean {
+  return queryName.split(" ").every((word) => metric.split(/[_:]/).includes(word));
 }
 
 /** Has a row for each point, and a column for each label. */

@@ -15,6 +15,7 @@ import {
 } from "../variables/scope";
 import { addFilters } from "./ad-hoc";
 import { isLogQuery, languageOf, sourceType, withoutStrings } from "./data-sources";
+import { queryNames } from "./query-names";
 import { windowsOf } from "./selectors";
 
 export interface PanelRequest {
@@ -55,6 +56,8 @@ export interface PlannedQuery extends SentQuery {
   replan?: (scrapeMs: number) => PlannedQuery;
   format: string;
   legendFormat: string;
+  /** Tells its series from those of the panel's other queries, unless it has a legend format. */
+  name?: string;
   /** Log queries only. */
   linesMax: number;
   isForward: boolean;
@@ -98,6 +101,7 @@ export function planPanel(request: PanelRequest): PanelPlan {
     plan.warnings.push(`Only the first ${QUERIES_MAX} of ${targets.length} queries are run.`);
 
   const refIds = refIdsOf(targets);
+  const names = owner.namesQueries ? queryNames(targets.slice(0, QUERIES_MAX), refIds) : [];
   const rangeScope = extendScope(scope, rangeVariables({ fromMs: range.fromMs - shiftMs, toMs: range.toMs - shiftMs }));
   for (const [index, target] of targets.slice(0, QUERIES_MAX).entries()) {
     if (target.hide) continue;
@@ -107,7 +111,8 @@ export function planPanel(request: PanelRequest): PanelPlan {
     else if (isForeign) errors.push(`Query ${refIds[index]} is neither PromQL nor LogQL.`);
     else if (asText(target.expr).trim()) {
       const named = { ...target, refId: refIds[index]! };
-      plan.queries.push(...planTarget(named, type, { ...request, panel: owner, scope: rangeScope, range }));
+      const ownRequest = { ...request, panel: owner, scope: rangeScope, range };
+      plan.queries.push(...planTarget(named, { type, name: names[index] }, ownRequest));
     }
   }
 
@@ -151,7 +156,11 @@ function panelRange({ panel, scope, range }: PanelRequest, errors: string[]): Ti
   return { ...range, fromMs: Math.round(fromMs), toMs: Math.round(toMs) };
 }
 
-function planTarget(target: Target & { refId: string }, type: string, request: PanelRequest): PlannedQuery[] {
+function planTarget(
+  target: Target & { refId: string },
+  { type, name }: { type: string; name: string | undefined },
+  request: PanelRequest,
+): PlannedQuery[] {
   const { scope, range } = request;
   const template = asText(target.expr);
   const language = languageOf(type, template);
@@ -184,6 +193,7 @@ function planTarget(target: Target & { refId: string }, type: string, request: P
       spansRange: !(isBucketed && kind === "range") && expr.includes(`[${rangeVariables(range)["__range"]}`),
       format: asText(target.format),
       legendFormat: interpolate(asText(target.legendFormat), scope),
+      ...(name && { name }),
       linesMax: Math.min(LINES_MAX, Math.max(1, Math.round(asNumber(target["maxLines"]) || LINES_DEFAULT))),
       isForward: target["direction"] === "forward",
     };

@@ -7,3 +7,10 @@ export const DATA_SOURCES: Record<Language, DataSourceRef> = {
   promql: { type: "prometheus" },
   logql: { type: "loki" },
 };
+
+/** Grafana takes a query's own data source only in a panel that is marked as mixed. */
+export function panelSource(languages: readonly Language[]): DataSourceRef {
+  return new Set(languages).size > 1
+    ? { type: "datasource", uid: "-- Mixed --" }
+    : DATA_SOURCES[languages[0] ?? "promql"];
+}

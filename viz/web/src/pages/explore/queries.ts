@@ -25,6 +25,10 @@ export function withQueries(params: URLSearchParams, queries: readonly ExploreQu
   return changed;
 }
 
+export function viewOf(params: URLSearchParams): "chart" | "table" {
+  return params.get("view") === "table" ? "table" : "chart";
+}
+
 export function returnsLines({ language, text }: ExploreQuery): boolean {
   return language === "logql" && isLogQuery(text);
 }

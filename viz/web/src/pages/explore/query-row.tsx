@@ -2,7 +2,6 @@
 
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { account } from "../../api/account";
 import { link, newRuleLink } from "../../app/links";
 import { timeFields } from "../../app/time-selection";
 import { urlSelection } from "../../app/time-toolbar";
@@ -10,6 +9,7 @@ import { Actions, Button, LinkButton, Switch } from "../../ui/button";
 import { RadioGroup } from "../../ui/field";
 import { QueryEditor, type QueryLanguage } from "../../ui/query-editor";
 import { canChangeRules } from "../alerts/rights";
+import { AddToDashboard } from "./add-to-dashboard";
 import { Builder } from "./builder";
 import { type ExploreQuery, returnsLines } from "./queries";
 
@@ -87,11 +87,7 @@ function QueryLinks({ query }: { query: ExploreQuery }): VNode {
           Open in Logs
         </LinkButton>
       )}
-      {account().role !== "viewer" && (
-        <LinkButton variant="plain" href={link("/dashboards/add", { expr: text, language })}>
-          Add to dashboard
-        </LinkButton>
-      )}
+      <AddToDashboard label="Add to dashboard" queries={[query]} />
       {canChangeRules() && (
         <LinkButton variant="plain" href={newRuleLink(text, language)}>
           Create alert rule

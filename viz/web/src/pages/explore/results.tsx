@@ -8,7 +8,7 @@ import { selectTime, urlSelection } from "../../app/time-toolbar";
 import { ApproximationMark } from "../../charts/approximation-mark";
 import { StandalonePanel } from "../../charts/panels/standalone";
 import type { PanelData, TimeRange } from "../../dashboards/frame";
-import type { JsonObject, Panel, Target } from "../../dashboards/model";
+import type { Panel } from "../../dashboards/model";
 import { useEmptyReason, usePanelData } from "../../dashboards/queries";
 import { isExpression, usePeaks } from "../../dashboards/queries/peaks";
 import { EMPTY_SCOPE } from "../../dashboards/variables/scope";
@@ -17,7 +17,9 @@ import { RadioGroup } from "../../ui/field";
 import { counted, format } from "../../ui/format";
 import { Notice } from "../../ui/status";
 import { joinFacts, sentence } from "../../ui/text";
-import { type ExploreQuery, queryName, returnsLines } from "./queries";
+import { type NamedQuery, queryPanel } from "../dashboards/query-panel";
+import { AddToDashboard } from "./add-to-dashboard";
+import { type ExploreQuery, queryName, returnsLines, viewOf } from "./queries";
 
 interface ResultsProps {
   queries: ExploreQuery[];
@@ -27,23 +29,18 @@ interface ResultsProps {
 
 interface ResultProps {
   title: string;
-  panel: Panel;
+  type: string;
+  queries: NamedQuery[];
   range: TimeRange;
   runCount: number;
 }
 
 const VIEWS = { chart: "Chart", table: "Table" };
-const OPTIONS: Record<string, JsonObject> = {
-  timeseries: {
-    legend: {
-      showLegend: true,
-      displayMode: "table",
-      placement: "bottom",
-      calcs: innerWidth > 560 ? ["min", "mean", "max", "lastNotNull"] : ["lastNotNull"],
-    },
-  },
-  logs: { showTime: true, wrapLogMessage: true },
-  table: {},
+const LEGEND = {
+  showLegend: true,
+  displayMode: "table",
+  placement: "bottom",
+  calcs: innerWidth > 560 ? ["min", "mean", "max", "lastNotNull"] : ["lastNotNull"],
 };
 const HEIGHT_PX = 440;
 const TABLE_ROW_PX = 31;
@@ -53,17 +50,13 @@ const LIVE_EVERY_MS_MIN = 2000;
 
 export function Results({ queries, runCount }: ResultsProps): VNode {
   const range = useRange(urlSelection(), runCount);
-  const view = currentQuery().get("view") === "table" ? "table" : "chart";
+  const view = viewOf(currentQuery());
   const named = queries.map((query, i) => ({ ...query, name: queryName(i) })).filter(({ text }) => text.trim());
   const metrics = named.filter((query) => !returnsLines(query));
 
-  const result = (title: string, type: string, members: typeof named) => {
-    const panel = panelOf(
-      type,
-      members.map((query) => targetOf(query, type)),
-    );
-    return <Result key={title} {...{ title, panel, range, runCount }} />;
-  };
+  const result = (title: string, type: string, members: NamedQuery[]) => (
+    <Result key={title} {...{ title, type, range, runCount }} queries={members} />
+  );
   return (
     <>
       {metrics.length > 0 && (
@@ -78,7 +71,8 @@ export function Results({ queries, runCount }: ResultsProps): VNode {
   );
 }
 
-function Result({ title, panel, range, runCount }: ResultProps): VNode {
+function Result({ title, type, queries, range, runCount }: ResultProps): VNode {
+  const panel = useMemo(() => panelOf(type, queries), [type, JSON.stringify(queries)]);
   const request = {
     panel,
     range,
@@ -120,6 +114,7 @@ function Result({ title, panel, range, runCount }: ResultProps): VNode {
           {data?.queries?.some(isExpression) && (
             <Switch label="Find peaks" isOn={findsPeaks} onToggle={() => setQuery({ peaks: findsPeaks ? null : 1 })} />
           )}
+          {queries.length > 1 && <AddToDashboard label="Add chart to dashboard" queries={queries} />}
           {data && data.frames.length > 0 && (
             <Button variant="plain" onClick={exportCsv}>
               Download CSV
@@ -165,6 +160,7 @@ function viewsOf(panel: Panel, data: PanelData | undefined): { panel: Panel; dat
       type: "heatmap",
       title: `Histograms of ${name}`,
       options: { yAxis: { axisLabel: `Query ${name}` } },
+      fieldConfig: { defaults: { unit: "short" } },
     },
     data: { ...data, frames: native.filter(({ refId }) => refId === name) },
   }));
@@ -186,22 +182,12 @@ function useRange(selection: TimeSelection, runCount: number): TimeRange {
   return { fromMs: from, toMs: to };
 }
 
-function panelOf(type: string, targets: Target[]): Panel {
-  const fieldConfig = { defaults: type === "timeseries" ? { unit: "short", custom: { lineWidth: 1.5 } } : {} };
-  return {
-    id: 1,
-    type,
-    title: "Result",
-    gridPos: { x: 0, y: 0, w: 24, h: 12 },
-    targets,
-    options: OPTIONS[type]!,
-    fieldConfig,
-  };
-}
+function panelOf(type: string, queries: NamedQuery[]): Panel {
+  const panel = { ...queryPanel(type, queries), id: 1, title: "Result", gridPos: { x: 0, y: 0, w: 24, h: 12 } };
+  if (type !== "timeseries") return panel;
 
-function targetOf({ name, language, text }: ExploreQuery & { name: string }, type: string): Target {
-  const target = { refId: name, expr: text, datasource: { type: language === "logql" ? "loki" : "prometheus" } };
-  return type === "table" ? { ...target, instant: true, format: "table" } : target;
+  const defaults = { ...panel.fieldConfig?.defaults, custom: { lineWidth: 1.5 } };
+  return { ...panel, options: { legend: LEGEND }, fieldConfig: { ...panel.fieldConfig, defaults } };
 }
 
 function heightOf({ type }: Panel, data: PanelData | undefined): number {

@@ -1,4 +1,4 @@
-// The page that adds queries from Explore to a dashboard, as a panel. `expr` may be repeated.
+// The page that adds queries to a dashboard, as a panel. `addPanelLink` leads here.
 
 import type { VNode } from "preact";
 import { useQuery } from "../../../api/query";
@@ -8,8 +8,10 @@ import { Actions, Button } from "../../../ui/button";
 import { SelectField, TextField, useFields } from "../../../ui/field";
 import { Form, FormError, useSubmission } from "../../../ui/form";
 import { Page } from "../../../ui/page";
+import { isLogQuery } from "../../../ui/query-editor/tokens";
 import { QueryView } from "../../../ui/query-view";
 import { EmptyState } from "../../../ui/status";
+import { offerOf, type PanelOffer } from "../add-link";
 import {
   type DashboardListing,
   dashboardLink,
@@ -19,17 +21,19 @@ import {
   saveDashboard,
 } from "../api";
 import { addPanel, newPanel } from "../edit/operations";
-import { DATA_SOURCES } from "../languages";
+import { proposeTitle } from "../query-meaning";
+import { queryPanel } from "../query-panel";
 
-const TYPES = { timeseries: "Time series", stat: "Stat", gauge: "Gauge", table: "Table" };
-const QUERIES_MAX = 26;
+const SERIES_TYPES = { timeseries: "Time series", stat: "Stat", gauge: "Gauge", bargauge: "Bar gauge", table: "Table" };
+const LINE_TYPES = { logs: "Logs", table: "Table" };
 
 export default function AddPanelPage({ query }: PageProps): VNode {
   const listing = useQuery(listDashboards, [], { retryMs: 3000 });
+  const offer = offerOf(query);
   const content = (data: DashboardListing) => {
     if (!data.can_edit)
       return <EmptyState title="You cannot edit dashboards">That needs the operator role.</EmptyState>;
-    if (query.get("expr")) return <AddForm listing={data} query={query} />;
+    if (offer.queries.length > 0) return <AddForm listing={data} offer={offer} />;
     return (
       <EmptyState title="No query">
         Write one in <a href="#/explore">Explore</a>.
@@ -45,23 +49,17 @@ export default function AddPanelPage({ query }: PageProps): VNode {
   );
 }
 
-function AddForm({ listing, query }: { listing: DashboardListing; query: URLSearchParams }): VNode {
-  const expressions = query.getAll("expr").slice(0, QUERIES_MAX);
-  const language = query.get("language") === "logql" ? "logql" : "promql";
-  const returnsLines = language === "logql" && expressions[0]!.trimStart().startsWith("{");
-  const type = returnsLines ? "logs" : "timeseries";
-  const { values, bind } = useFields({ uid: "", name: "", title: expressions[0]!.slice(0, 60), type });
+function AddForm({ listing, offer }: { listing: DashboardListing; offer: Required<PanelOffer> }): VNode {
+  const { queries } = offer;
+  const returnsLines = queries.some(({ language, text }) => language === "logql" && isLogQuery(text));
+  const types = returnsLines ? LINE_TYPES : SERIES_TYPES;
+  const type = Object.hasOwn(types, offer.type) ? offer.type : Object.keys(types)[0]!;
+  const { values, bind } = useFields({ uid: "", name: "", title: offer.title || proposeTitle(queries), type });
 
   const submission = useSubmission(async () => {
     const saved = values.uid ? await loadDashboard(values.uid, null) : null;
     const before = upgradeDashboard(saved?.dashboard ?? emptyDashboard(values.name.trim()));
-    const targets = expressions.map((expr, index) => ({ refId: String.fromCharCode(65 + index), expr }));
-    const panel = newPanel(before.panels, {
-      type: values.type,
-      title: values.title,
-      datasource: DATA_SOURCES[language],
-      targets,
-    });
+    const panel = newPanel(before.panels, { ...queryPanel(values.type, queries), title: values.title });
 
     const dashboard = { ...before, ...(saved && { uid: saved.uid }), panels: addPanel(before.panels, panel) };
     const base = saved && { base_version: saved.version };
@@ -72,7 +70,7 @@ function AddForm({ listing, query }: { listing: DashboardListing; query: URLSear
   const names = editable.map(({ uid, folder, title }) => [uid, folder ? `${folder} / ${title}` : title]);
   return (
     <Form submission={submission} class="sheet padded column">
-      <pre>{expressions.join("\n")}</pre>
+      <pre>{queries.map(({ text }) => text).join("\n")}</pre>
       <SelectField
         label="Dashboard"
         choices={{ "": "A new dashboard", ...Object.fromEntries(names) }}
@@ -80,7 +78,7 @@ function AddForm({ listing, query }: { listing: DashboardListing; query: URLSear
       />
       {!values.uid && <TextField label="Dashboard title" required {...bind("name")} />}
       <TextField label="Panel title" {...bind("title")} />
-      <SelectField label="Type" choices={returnsLines ? { logs: "Logs", table: "Table" } : TYPES} {...bind("type")} />
+      <SelectField label="Type" choices={types} {...bind("type")} />
       <FormError submission={submission} />
       <Actions end>
         <Button type="submit" variant="primary">
