@@ -52,8 +52,9 @@ export async function startFleet() {
   return { ...strobe, agents, stop, hasHistory, lostHost, addMachines: () => addMachines(strobe, findHost) };
 }
 
-async function startAgent(strobe, name, host) {
-  const dir = join(strobe.state, "..", name);
+/** Agents with the same `host.folder`, by default their name, are one host. Its counters begin at 0, as after a boot. */
+export async function startAgent(strobe, name, host) {
+  const dir = join(strobe.state, "..", host.folder ?? name);
   const token = (await strobe.command("token", "create")).trim();
   const flags = {
     broker: strobe.quic,

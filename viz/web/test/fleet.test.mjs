@@ -13,7 +13,7 @@ const [
   { combine, COMPARISONS },
   copyable,
   addHost,
-  { trendsOf },
+  { measuredReadings, trendsOf },
   { listProblems },
   edit,
 ] = await Promise.all(
@@ -168,6 +168,64 @@ test("a card's line bridges a missed update, but not an outage", () => {
   const readings = new Map([1, 3, 10].map((second) => [second, { cpu: second }]));
   const { cpu } = trendsOf((second) => readings.get(second), 10);
   assert.deepEqual(cpu.slice(-11), [null, 1, 1, 3, 3, 3, 3, null, null, null, 10]);
+});
+
+test("a card leaves out the samples that a query repeats, and the rate across a silence", () => {
+  const cpuAt = (sampled, reachS) => {
+    const readings = measuredReadings({ sampled, cpu: sampled, memory: sampled }, 100, reachS);
+    return sampled.map((_, step) => readings.get(100 + step)?.cpu ?? null);
+  };
+  const silence = [100, 101, 101, 101, 101, 101, 106, 107];
+  assert.deepEqual(cpuAt(silence, 1.5), [100, 101, 101, null, null, null, null, 107]);
+  assert.deepEqual(cpuAt(silence, 7.5), silence, "a host that samples every 5 s was not silent");
+  assert.deepEqual(cpuAt([100, null, 102, 103], 150), [100, null, null, 103], "a scrape has failed");
+});
+
+test("a late host has a gap in its sparklines, and a host without traffic figures has no zeros", () => {
+  const store = storeOf([up("a", { state: "late", cpu: 0.5, rx: 1, tx: 1 }), up("b", { cpu: 0.5, rx: null })]);
+  store.receive({ type: "fleet_delta", now_ms: 7000, hosts: [] });
+  const newest = store.active(INVENTORY).map(({ trend }) => [trend.value.cpu.at(-1), trend.value.network.at(-1)]);
+  assert.deepEqual(newest.flat(), [null, null, 0.5, null]);
+});
+
+test("the filter finds a tag and a group as a card prints them", async () => {
+  const { matches, searchTerms } = await load("pages/fleet/attention");
+  const host = { instance: "db", state: "lost", group: "web", tags: ["office"] };
+  const filters = ["#office", "office", "group web", "Group Web #off", "web", "#web", "group office", "up"];
+  const found = filters.filter((filter) => matches(host, filter, searchTerms(host)));
+  assert.deepEqual(found, filters.slice(0, 5));
+});
+
+test("a file system's use is rounded up, as by df", async () => {
+  const { dfPercent } = await load("pages/host/df-percent");
+  assert.deepEqual([0, 0.001, 0.07, 0.411, 1, null].map(dfPercent), ["0 %", "1 %", "7 %", "42 %", "100 %", "–"]);
+});
+
+test("a host counts as silenced only by a silence of all its alerts", async () => {
+  const { coveringSilences } = await load("pages/host/silence-cover");
+  const host = { instance: "db-1", job: "node", labels: { site: "eu" } };
+  const covers = (matchers) => coveringSilences(host, [{ matchers }]).length === 1;
+  const whole = ['instance="db-1"', 'instance=~"web|db-.*"', 'site="eu" job!="x"', 'alertname!="Heartbeat"'];
+  const others = ['instance="db"', 'instance=~"db|x.*"', 'site!~"e."', 'instance="db-1" severity!="page"'];
+  assert.deepEqual(
+    [...whole, ...others].filter((text) => covers(text.split(" "))),
+    whole,
+  );
+});
+
+test("disk I/O and traffic are blamed only on those that explain them", async () => {
+  const { topConsumers } = await load("pages/host/top-consumers");
+  const kind = (name, disk, others) => ({ data: { named: [{ name, pids: ["7"], disk }], others: { disk: others } } });
+  const writer = (process, cgroup = {}) => topConsumers({ process, cgroup, containers: {} }).disk?.title;
+  assert.equal(writer(kind("dd", 100, 60)), "dd (7)");
+  assert.equal(writer(kind("editor", 1, 100)), "Unknown process");
+  assert.equal(writer(kind("editor", 1, 100), kind("/backup.service", 99, 2)), "backup.service");
+  assert.equal(writer(kind("editor", 1, 100), kind("/cron.service", 1, null)), "Unknown process");
+  assert.equal(writer(kind("editor", 0, 0)), undefined);
+
+  const usage = { process: {}, cgroup: {}, containers: { data: { containers: [{ title: "api", network: 10 }] } } };
+  assert.equal(topConsumers(usage, 12).network.title, "api");
+  assert.equal(topConsumers(usage, 1000).network, undefined);
 });
 
 test("the problems leave out a host that may be off, and name a site without its scheme and query", () => {

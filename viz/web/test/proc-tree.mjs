@@ -18,12 +18,23 @@ const CPU_MODES = {
   steal: 0.01,
 };
 
-/** Keeps the files in `dir` current until the returned function is called. `busy` and `memory` are from 0 to 1. */
+/**
+ * Keeps the files in `dir` current until the returned function is called. `busy` and `memory` are from 0 to 1, and may
+ * be changed in `host` meanwhile.
+ */
 export function startProcTree(dir, host) {
   const began = performance.now();
   const descriptors = new Map();
+
+  // The load swings by 5 %, so that consecutive values differ. `work` is its integral.
+  const swingIntegral = (seconds) => seconds + 0.1 * Math.sin(seconds / 2);
+  let seconds = 0;
+  let work = 0;
   const update = () => {
-    for (const [name, text] of Object.entries(files(host, (performance.now() - began) / 1000))) {
+    const before = seconds;
+    seconds = (performance.now() - began) / 1000;
+    work += host.busy * (swingIntegral(seconds) - swingIntegral(before));
+    for (const [name, text] of Object.entries(files(host, seconds, work))) {
       if (!descriptors.has(name)) {
         mkdirSync(dirname(join(dir, name)), { recursive: true });
         descriptors.set(name, openSync(join(dir, name), constants.O_WRONLY | constants.O_CREAT));
@@ -42,10 +53,8 @@ export function startProcTree(dir, host) {
   };
 }
 
-function files({ cores, busy, memory }, seconds) {
-  // The load swings by 5 %, so that consecutive values differ. `work` is its integral.
+function files({ cores, busy, memory }, seconds, work) {
   const load = busy * (1 + 0.05 * Math.cos(seconds / 2));
-  const work = busy * (seconds + 0.1 * Math.sin(seconds / 2));
   const fixed = (value) => String(Math.floor(value)).padStart(14, "0");
   const counters = (...rates) => rates.map((rate) => fixed(rate * work)).join(" ");
   const lines = (...all) => `${all.join("\n")}\n`;

@@ -14,6 +14,8 @@ export interface ChartData {
   omitted?: number;
   /** The 2 lines are the edges of one area. */
   isBand?: boolean;
+  /** The source has stopped reporting, so the last values are not the present ones. */
+  hasEnded?: boolean;
   /** The broker's infos on the rollups that it read. */
   approximations?: string[];
 }

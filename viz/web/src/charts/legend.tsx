@@ -43,7 +43,10 @@ interface EntriesProps extends Pick<LegendProps, "onToggle"> {
 function LegendEntries({ model, index, onToggle }: EntriesProps): VNode {
   const { lines, mode, dropped } = model.selection;
   const omitted = model.data.omitted ?? 0;
-  const shownValue = ({ values }: StyledLine) => (index === null ? newest(values) : (values[index] ?? null));
+  const shownValue = ({ values }: StyledLine) => {
+    if (index !== null) return values[index] ?? null;
+    return model.data.hasEnded ? null : newest(values);
+  };
 
   return (
     <>
@@ -80,7 +83,7 @@ function summarize(model: LineModel): string {
     const min = known.concat(band?.lows ?? []).reduce((a, b) => Math.min(a, b));
     const max = known.concat(band?.highs ?? []).reduce((a, b) => Math.max(a, b));
     const [last, low, high] = [known.at(-1)!, min, max].map((value) => formatValue(value, model));
-    return `${name} now ${last}, between ${low} and ${high}`;
+    return `${name} ${model.data.hasEnded ? "last" : "now"} ${last}, between ${low} and ${high}`;
   });
   return `${span(model.to - model.from)} up to ${moment(model.to)}. ${parts.join("; ")}.`;
 }

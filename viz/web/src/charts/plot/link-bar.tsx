@@ -6,7 +6,7 @@ import { render } from "preact";
 import { announce } from "../../app/announcer";
 import { link } from "../../app/links";
 import { type ChartSubject, logsLink } from "../../app/log-links";
-import { visit } from "../../app/router";
+import { type Visit, visit } from "../../app/router";
 import type { TimeWindow } from "../../app/time-window";
 import { duration, moment } from "../../ui/format";
 import type { ChartLink } from "./scene";
@@ -24,7 +24,7 @@ export function showRangeLinks({ from, to }: TimeWindow, subject: ChartSubject):
   ]);
 }
 
-/** The bar stays until it is closed or the page changes. */
+/** The bar stays until it is closed, or the page or its time range changes. Call it after a zoom has been applied. */
 export function showLinks(title: string, links: ChartLink[]): void {
   hideLinks();
   const root = document.body.appendChild(document.createElement("div"));
@@ -44,9 +44,9 @@ export function showLinks(title: string, links: ChartLink[]): void {
   );
   announce(`${title}. Links at the end of the page: ${links.map((one) => one.title).join(", ")}`);
 
-  const path = visit.peek()?.path;
+  const view = viewOf(visit.peek());
   const stopWatching = effect(() => {
-    if (visit.value?.path !== path) hideLinks();
+    if (viewOf(visit.value) !== view) hideLinks();
   });
   const onKey = (event: KeyboardEvent) => event.key === "Escape" && hideLinks();
   addEventListener("keydown", onKey);
@@ -60,6 +60,10 @@ export function showLinks(title: string, links: ChartLink[]): void {
 export function hideLinks(): void {
   close?.();
   close = undefined;
+}
+
+function viewOf(shown: Visit | null): string {
+  return String([shown?.path, ...["from", "to", "range"].map((name) => shown?.query.get(name))]);
 }
 
 /** The link must still be on the page when the browser follows it. */

@@ -4,8 +4,9 @@ import { useMemo, useState } from "preact/hooks";
 import { get } from "../../api/client";
 import type { ChangeList, ChangeReport } from "../../api/generated";
 import { useQuery } from "../../api/query";
+import { hostLink, namedHostId } from "../../app/links";
 import { link, type PageProps } from "../../app/router";
-import { currentWindow, parseTimeSelection, selectionKey } from "../../app/time-selection";
+import { currentWindow, parseTimeSelection, selectionKey, timeFields } from "../../app/time-selection";
 import { TimeControls } from "../../app/time-toolbar";
 import { Button, LinkButton } from "../../ui/button";
 import { counted, duration, moment } from "../../ui/format";
@@ -28,10 +29,17 @@ export default function ChangesPage({ query }: PageProps) {
     (signal) => get("/api/strobe/v1/changes", params, signal),
     Object.values(params),
   );
-  const time = <TimeControls selection={selection} shown={() => window} canPause={false} />;
+  const actions = (
+    <>
+      {instance && (
+        <LinkButton href={hostLink(namedHostId(instance), timeFields(selection))}>Open {instance}</LinkButton>
+      )}
+      <TimeControls selection={selection} shown={() => window} canPause={false} />
+    </>
+  );
 
   return (
-    <Page title="What changed?" class="changes" actions={time}>
+    <Page title="What changed?" class="changes" actions={actions}>
       <div role="alert">
         {error !== null && (
           <Notice tone="alarm">

@@ -24,6 +24,7 @@ import { Button } from "../../ui/button";
 import { DialogOutlet } from "../../ui/dialog";
 import { TextField } from "../../ui/field";
 import { Form, FormError, useSubmission } from "../../ui/form";
+import { filterRows } from "../../ui/ranked/ranking";
 import { EmptyState, Notice } from "../../ui/status";
 import { ChartCard } from "../host/chart-card";
 import { listScrapedHosts } from "../host/scraped";
@@ -103,12 +104,14 @@ interface HostPickerProps {
 
 function HostPicker({ all, shownIds, onPick }: HostPickerProps): VNode {
   const [name, setName] = useState("");
-  const candidates = all.filter(
-    ({ id, instance }) => id && instance && !shownIds.includes(id) && instance.includes(name.trim()),
-  );
+  const others = all.filter(({ id, instance }) => id && instance && !shownIds.includes(id));
+  const candidates = filterRows(others, name, ({ instance }) => instance);
   const submission = useSubmission(async () => {
-    const host = candidates.length === 1 ? candidates[0] : candidates.find(({ instance }) => instance === name.trim());
-    if (!host) throw new Error(`No other host is named “${name.trim()}”.`);
+    const typed = name.trim();
+    const host =
+      candidates.find(({ instance }) => instance === typed) ??
+      candidates.find(({ instance }) => candidates.length === 1 || instance.toLowerCase() === typed.toLowerCase());
+    if (!host) throw new Error(`No other host is named “${typed}”.`);
     onPick(host.id!);
     setName("");
   });

@@ -5,8 +5,7 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { account } from "../../api/account";
-import { postForText } from "../../api/client";
-import type { ListedMachine } from "../../api/generated";
+import { get, postForText } from "../../api/client";
 import { refreshQueries } from "../../api/query";
 import { link } from "../../app/links";
 import { Actions, Button } from "../../ui/button";
@@ -18,34 +17,41 @@ import { Hint, Notice } from "../../ui/status";
 import { HostCommand } from "../host/command";
 import { canOfferHostChanges } from "../host/retire";
 import { AgentCommands } from "./agent-commands";
-import { Arrivals } from "./arrivals";
+import { Arrivals, useArrivals } from "./arrivals";
 import { useBrokerAddress } from "./broker-address";
 
 const TOKEN_LIFETIME_MS = 3_600_000;
 const KINDS = { agent: "With an agent", machine: "Without an agent" };
 const NO_MACHINE = { host: "", address: "", group: "", checks: "" };
 
-export function AddHostButton({ hosts }: { hosts: ListedMachine[] }): VNode | null {
+export function AddHostButton(): VNode | null {
   if (!canOfferHostChanges()) return null;
-  return <Button onClick={() => openDialog(<AddHostDialog hosts={hosts} />)}>Add host</Button>;
+  return <Button onClick={() => openDialog(<AddHostDialog />)}>Add host</Button>;
 }
 
-export function AddHostDialog({ hosts }: { hosts: ListedMachine[] }): VNode {
+export function AddHostDialog(): VNode {
   const [kind, setKind] = useState("agent");
+
+  // What was entered or created is kept here, so that it outlasts a look at the other kind.
+  const enrolment = useEnrolment();
+  const machine = useKeptFields("machine", NO_MACHINE);
   return (
     <InfoDialog title="Add a host">
       <RadioGroup label="Kind of host" choices={KINDS} value={kind} onValue={setKind} />
-      {kind === "agent" ? <AgentSteps /> : <MachineForm hosts={hosts} />}
+      {kind === "agent" ? <AgentSteps {...enrolment} /> : <MachineForm {...machine} />}
     </InfoDialog>
   );
 }
 
-function AgentSteps(): VNode {
+function useEnrolment() {
   const address = useBrokerAddress();
-  const [typed, setTyped] = useState<string | null>(null);
-  const broker = typed ?? address?.reachable ?? "HOST:PORT";
-
+  const [typed, setBroker] = useState<string | null>(null);
   const [token, setToken] = useState("");
+  const arrivals = useArrivals();
+  return { address, broker: typed ?? address?.reachable ?? "HOST:PORT", setBroker, token, setToken, arrivals };
+}
+
+function AgentSteps({ address, broker, setBroker, token, setToken, arrivals }: ReturnType<typeof useEnrolment>): VNode {
   const submission = useSubmission(async () =>
     setToken(await postForText("/api/strobe/v1/tokens", { lifetime_ms: TOKEN_LIFETIME_MS }, "url")),
   );
@@ -57,7 +63,7 @@ function AgentSteps(): VNode {
         help="The host must reach it over UDP."
         code
         value={broker}
-        onValue={setTyped}
+        onValue={setBroker}
       />
       {address?.isLoopback && (
         <Notice tone="warn">
@@ -88,13 +94,12 @@ function AgentSteps(): VNode {
         </>
       )}
       <AgentCommands broker={broker.trim()} token={token.trim() || "TOKEN"} />
-      <Arrivals />
+      <Arrivals query={arrivals} />
     </>
   );
 }
 
-function MachineForm({ hosts }: { hosts: ListedMachine[] }): VNode {
-  const { values, set, bind } = useKeptFields("machine", NO_MACHINE);
+function MachineForm({ values, set, bind }: ReturnType<typeof useKeptFields<keyof typeof NO_MACHINE>>): VNode {
   const [outcome, setOutcome] = useState("");
   const host = values.host.trim();
   const check = values.checks.split(/\s+/).filter(Boolean);
@@ -107,7 +112,9 @@ function MachineForm({ hosts }: { hosts: ListedMachine[] }): VNode {
     setOutcome("");
     if (!account().may.hosts) return;
 
-    // The route also updates, which would change a machine's checks unnoticed.
+    // The route also updates, which would change a machine's checks unnoticed. The page's list may be older than this
+    // dialog's last addition.
+    const hosts = await get("/api/strobe/v1/hosts", {});
     if (hosts.some(({ instance }) => instance === host)) throw new Error(`A host named ${host} already exists.`);
     setOutcome(await postForText("/api/strobe/v1/hosts/add", { host, ...options }).catch(rethrowForForm));
     set(NO_MACHINE);

@@ -3,14 +3,16 @@
 import type { VNode } from "preact";
 import { useRef } from "preact/hooks";
 import { get } from "../../api/client";
-import { useQuery } from "../../api/query";
+import type { ListedMachine } from "../../api/generated";
+import { type QueryResult, useQuery } from "../../api/query";
 import { hostLink } from "../../app/links";
 import { Hint, Notice } from "../../ui/status";
 
 const POLL_MS = 2000;
 const SHOWN_MAX = 5;
 
-export function Arrivals(): VNode {
+/** The hosts that have begun to report since the first call. */
+export function useArrivals(): QueryResult<ListedMachine[]> {
   const known = useRef<ReadonlySet<unknown> | null>(null);
   const load = async (signal: AbortSignal) => {
     const hosts = await get("/api/strobe/v1/hosts", {}, signal);
@@ -19,8 +21,10 @@ export function Arrivals(): VNode {
     known.current ??= new Set(hosts.filter(({ state }) => state !== "enrolled").map(({ id }) => id));
     return hosts.filter(({ id, state }) => state === "fresh" && !known.current!.has(id));
   };
-  const { data: arrived = [], error } = useQuery(load, [], { everyMs: POLL_MS });
+  return useQuery(load, [], { everyMs: POLL_MS });
+}
 
+export function Arrivals({ query: { data: arrived = [], error } }: { query: QueryResult<ListedMachine[]> }): VNode {
   return (
     <div role="status" class="column">
       {arrived.slice(0, SHOWN_MAX).map(({ id, instance }) => (

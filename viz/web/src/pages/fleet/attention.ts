@@ -21,11 +21,18 @@ export const ALARM = 0.9;
 export const PRESSURE_WEIGHT = 2.5;
 /** Saturation is compared in steps of this, so that noise does not shuffle the table. */
 const LEVEL = 0.05;
+/** Stands for "group " in the text that is searched. With that word in it, the filter `up` would match lost hosts. */
+const GROUP_MARK = "\t";
 
 /** Sorting with one collator is much faster than with `localeCompare` and options. */
 export const compareNames = new Intl.Collator("en", { numeric: true }).compare;
 
 export type Severity = "alarm" | "warn" | "calm";
+
+/** The figures to show. Those of a late or lost host would look current, so it has none. */
+export function currentFigures(host: LiveHost): Partial<LiveHost> {
+  return host.state === "fresh" ? host : {};
+}
 
 export function severity(share: number | null | undefined): Severity {
   if (share === null || share === undefined) return "calm";
@@ -70,21 +77,23 @@ export function compareHostNames(a: HostState, b: HostState): number {
   return a.nameRank - b.nameRank;
 }
 
-/** Every word of the filter has to stand somewhere in what is known of the host; `more` is its group, tags and labels. */
+/**
+ * Every word of the filter has to stand somewhere in what is known of the host; `more` is its group, tags and labels.
+ * `#eu` and `group web`, as cards print them, match only tags and groups.
+ */
 export function matches(host: LiveHost | ListedMachine, filter: string, more = ""): boolean {
   const text =
     `${host.instance} ${host.id ?? ""} ${host.state} ${stateLabel(host.state)} ${host.kernel ?? ""} ${host.version ?? ""} ${more}`.toLowerCase();
-  return filter
-    .toLowerCase()
-    .split(/\s+/)
-    .every((word) => text.includes(word));
+  const terms = filter.toLowerCase().match(/group\s+\S+|\S+/g) ?? [];
+  return terms.every((term) => text.includes(term) || text.includes(term.replace(/^group\s+/, GROUP_MARK)));
 }
 
 /** A host's address, group, tags, labels, note and checks, such as `tcp:22 down`, as `matches` takes them. */
 export function searchTerms(info: ListedMachine | undefined): string {
   const labels = Object.entries(info?.labels ?? {}).map(([name, value]) => `${name}=${value}`);
   const checks = (info?.checks ?? []).map(({ check, state }) => `${check} ${state}`);
-  return [info?.address, info?.group, ...(info?.tags ?? []), ...labels, info?.note, ...checks]
+  const tags = (info?.tags ?? []).map((tag) => `#${tag}`);
+  return [info?.address, info?.group && GROUP_MARK + info.group, ...tags, ...labels, info?.note, ...checks]
     .filter(Boolean)
     .join(" ");
 }

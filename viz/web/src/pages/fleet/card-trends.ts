@@ -5,7 +5,7 @@ import { now } from "../../api/clock";
 import { queryFigures, valuesAtSteps } from "../../api/figures";
 import { useQuery } from "../../api/query";
 import type { LiveHost } from "../../api/types/live";
-import { instanceMatcher } from "../host/scraped";
+import { HOST_METRIC, instanceMatcher, LATE_MS } from "../host/scraped";
 import { figureQueries } from "./scraped";
 
 /** One value a second, oldest first; null is a gap. */
@@ -14,17 +14,29 @@ export type CardTrends = Record<TrendName, (number | null)[]>;
 /** A host's readings by their time in seconds since 1970. */
 export type Readings = ReadonlyMap<number, Reading>;
 
-type TrendName = "cpu" | "memory" | "diskBusy" | "received" | "sent";
+export interface ChartedHost {
+  instance: string;
+  /** The time between its samples, if it has an agent. */
+  intervalMs: number | undefined;
+}
+
+/** A query's values at each second. `sampled` is the time of the newest sample then, in seconds. */
+type QueriedSteps = Partial<Record<TrendName | "sampled", (number | null)[]>>;
+type TrendName = (typeof TREND_NAMES)[number];
 type Reading = Partial<Record<TrendName, number | null | undefined>>;
 
 export const TREND_SECONDS = 120;
 /** Updates do not come on the second, so a reading also stands for the next few seconds. */
 const READING_LIFETIME_S = 3;
+/** A sample stands until the next is due, which may be a little late. */
+const REACH_INTERVALS = 1.5;
+const TREND_NAMES = ["cpu", "memory", "diskBusy", "received", "sent"] as const;
+const GAUGE_NAMES = ["memory"] as const;
 
 /** Returns the readings by host name. If the query fails, the charts grow from live values alone. */
-export function useEarlierReadings(instances: string[]): ReadonlyMap<string, Readings> | undefined {
-  const names = [...instances].sort();
-  return useQuery((signal) => loadReadings(names, signal), [JSON.stringify(names)], { keepsData: true }).data;
+export function useEarlierReadings(hosts: ChartedHost[] | undefined): ReadonlyMap<string, Readings> | undefined {
+  const options = { keepsData: true, isEnabled: hosts !== undefined };
+  return useQuery((signal) => loadReadings(hosts!, signal), [JSON.stringify(hosts)], options).data;
 }
 
 /** Records the host's values at each `nowMs`. */
@@ -32,7 +44,11 @@ export function useCardTrends(host: LiveHost, nowMs: number, earlier: Readings |
   const [recorded] = useState(() => new Map<number, Reading>());
   return useMemo(() => {
     const end = Math.floor(nowMs / 1000);
-    for (const second of recorded.keys()) if (second <= end - TREND_SECONDS) recorded.delete(second);
+
+    // A host counts as up for some seconds after its last sample, in which its row was only repeated.
+    const lastSeen = host.state === "fresh" ? end : (host.last_seen_ms ?? 0) / 1000;
+    for (const second of recorded.keys())
+      if (second <= end - TREND_SECONDS || second > lastSeen) recorded.delete(second);
     if (host.state === "fresh")
       recorded.set(end, {
         cpu: host.cpu,
@@ -42,8 +58,6 @@ export function useCardTrends(host: LiveHost, nowMs: number, earlier: Readings |
         sent: host.tx,
       });
 
-    // A query repeats a silent host's last sample for 5 minutes.
-    const lastSeen = host.state === "fresh" ? end : (host.last_seen_ms ?? 0) / 1000;
     return trendsOf((second) => (second > lastSeen ? undefined : (recorded.get(second) ?? earlier?.get(second))), end);
   }, [host, nowMs, earlier]);
 }
@@ -67,21 +81,48 @@ export function trendsOf(readingAt: (second: number) => Reading | undefined, end
   };
 }
 
-async function loadReadings(instances: string[], signal: AbortSignal): Promise<Map<string, Readings>> {
+/**
+ * A query repeats a silent host's last sample for 5 minutes, and its first rate after that spans the silence. This
+ * returns only the readings of the steps at which the host was reporting. `startS` is the time of the first step.
+ */
+export function measuredReadings(steps: QueriedSteps, startS: number, reachS: number): Readings {
+  const readings = new Map<number, Reading>();
+  let newestS: number | null = null;
+  let previousS: number | null = null;
+
+  for (const [step, sampledS] of (steps.sampled ?? []).entries()) {
+    if (sampledS !== newestS) {
+      previousS = step === 0 ? sampledS : newestS;
+      newestS = sampledS;
+    }
+    if (sampledS === null || startS + step - sampledS > reachS) continue;
+
+    const followsSilence = previousS === null || sampledS - previousS > Math.max(reachS, READING_LIFETIME_S);
+    const names = followsSilence ? GAUGE_NAMES : TREND_NAMES;
+    readings.set(startS + step, Object.fromEntries(names.map((name) => [name, steps[name]?.[step]])));
+  }
+  return readings;
+}
+
+async function loadReadings(hosts: ChartedHost[], signal: AbortSignal): Promise<Map<string, Readings>> {
+  // The step before the first tells whether that one follows a silence.
   const end = Math.floor(now() / 1000);
   const range = { start: end - TREND_SECONDS, end, step: 1 };
-  const { cpu, memory, diskBusy, received, sent } = figureQueries(instanceMatcher(instances));
-  const { series } = await queryFigures({ cpu, memory, diskBusy, received, sent }, range, signal);
+  const matcher = instanceMatcher(hosts.map(({ instance }) => instance));
+  const { cpu, memory, diskBusy, received, sent } = figureQueries(matcher);
+  const times = [`${HOST_METRIC}{${matcher}}`, `node_cpu_seconds_total{${matcher},cpu="0",mode="idle"}`];
+  const sampled = times.map((selector) => `max by (instance) (timestamp(${selector}))`).join(" or ");
+  const { series } = await queryFigures({ cpu, memory, diskBusy, received, sent, sampled }, range, signal);
 
-  const byHost = new Map(instances.map((instance) => [instance, new Map<number, Reading>()]));
-  for (const [name, lines] of Object.entries(series)) {
-    for (const line of lines) {
-      const readings = byHost.get(line.labels["instance"] ?? "");
-      for (const [step, value] of valuesAtSteps(line, range).entries()) {
-        const second = range.start + step;
-        if (value !== null) readings?.set(second, { ...readings.get(second), [name]: value });
-      }
-    }
-  }
-  return byHost;
+  const readingsOf = ({ instance, intervalMs }: ChartedHost) => {
+    const steps = Object.entries(series).map(([name, lines]) => {
+      const own = lines.find(({ labels }) => labels["instance"] === instance);
+      return [name, own && valuesAtSteps(own, range)];
+    });
+
+    // The interval of a host without an agent is unknown, but a failed scrape ends its series at once.
+    const reachMs = intervalMs ? REACH_INTERVALS * intervalMs : LATE_MS;
+    return measuredReadings(Object.fromEntries(steps), range.start, reachMs / 1000);
+  };
+  return new Map(hosts.map((host) => [host.instance, readingsOf(host)]));
 }

@@ -3,23 +3,23 @@
 import type { ReadonlySignal } from "@preact/signals";
 import type { VNode } from "preact";
 import type { ListedCheck } from "../../api/generated";
-import type { LiveHost } from "../../api/types/live";
 import { hostLink } from "../../app/links";
 import { Sparkline } from "../../charts/sparkline";
 import { format, percent, whole } from "../../ui/format";
 import { groupAndTags } from "../../ui/host-state";
 import { Hint } from "../../ui/status";
 import { joinFacts } from "../../ui/text";
-import { type Severity, severity } from "./attention";
+import { dfPercent } from "../host/df-percent";
+import { currentFigures, type Severity, severity } from "./attention";
 import { type Readings, TREND_SECONDS, useCardTrends, useEarlierReadings } from "./card-trends";
-import { alertTag, checkTag, hostBadge, reason } from "./host-status";
+import { alertTag, checkTag, hostBadge, reason, silenceTag } from "./host-status";
 import type { HostEntry, Inventory } from "./store";
 
 interface CardsProps {
   /** The hosts to show, which the filter has selected. */
   entries: HostEntry[];
-  /** The names of all hosts, so that typing a filter causes no queries. */
-  instances: string[];
+  /** All hosts, so that typing a filter causes no queries. */
+  allEntries: HostEntry[];
   inventory: Inventory;
   checksByHost: ReadonlyMap<string, ListedCheck[]>;
   nowMs: ReadonlySignal<number>;
@@ -52,8 +52,12 @@ const SHARE_SCALES = [0.1, 0.25, 0.5];
 const FULL_SCALE = { max: 1, label: "" };
 const RATE_SCALE_MIN = 1024;
 
-export function HostCards({ entries, instances, inventory, checksByHost, nowMs }: CardsProps): VNode {
-  const earlier = useEarlierReadings(instances);
+export function HostCards({ entries, allEntries, inventory, checksByHost, nowMs }: CardsProps): VNode {
+  const charted = allEntries.map(({ host }) => {
+    const { id, instance } = host.peek();
+    return { instance, intervalMs: inventory.hosts?.get(id)?.interval_ms };
+  });
+  const earlier = useEarlierReadings(inventory.hosts ? charted : undefined);
   return (
     <>
       <ul class="host-cards" aria-label="Hosts">
@@ -81,8 +85,7 @@ function HostCard({ entry, inventory, checksByHost, nowMs, earlier, isAlone }: C
   const labels = Object.entries(info?.labels ?? {}).map(([name, value]) => `${name}=${value}`);
   const about = joinFacts(...labels, ...(info ? groupAndTags(info) : []), info?.note);
 
-  // A lost host's last values would look current.
-  const values: Partial<LiveHost> = host.state === "lost" ? {} : host;
+  const values = currentFigures(host);
   const labelled = (value: number | null | undefined, print: (value: number) => string, label: string) =>
     typeof value === "number" ? `${print(value)} ${label}` : undefined;
   const rate = (bytes: number) => format(bytes, "bytes/s");
@@ -96,6 +99,7 @@ function HostCard({ entry, inventory, checksByHost, nowMs, earlier, isAlone }: C
           </a>
         </h2>
         {hostBadge(host, inventory.notAlwaysOn.has(host.instance))}
+        {silenceTag(info, "long")}
         {alertTag(host.instance)}
         {checkTag(info, checksByHost.get(host.instance))}
         {reason(host, inventory.faults.get(host.instance), nowMs)}
@@ -120,7 +124,7 @@ function HostCard({ entry, inventory, checksByHost, nowMs, earlier, isAlone }: C
           name="Disk"
           value={labelled(values.disk_busy, whole, "busy") ?? "–"}
           level={severity(values.disk_busy)}
-          detail={labelled(values.fs, whole, "full")}
+          detail={labelled(values.fs, dfPercent, "full")}
           detailLevel={severity(values.fs)}
           lines={[diskBusy]}
           scale={isAlone ? shareScale(diskBusy) : FULL_SCALE}

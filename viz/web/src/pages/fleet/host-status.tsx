@@ -8,6 +8,8 @@ import type { LiveHost } from "../../api/types/live";
 import { alertsLink, link } from "../../app/links";
 import { ago, counted, format } from "../../ui/format";
 import { StateBadge } from "../../ui/host-state";
+import { shortTime } from "../../ui/text";
+import { silencesOf } from "../host/silences";
 import { saturation, severity } from "./attention";
 import type { HostFaults } from "./hardware";
 
@@ -39,6 +41,18 @@ export function checkTag(info: ListedMachine | undefined, listed: ListedCheck[] 
   return (
     <a class="tag check-count" href={link("/checks", { q: info.instance })} title={text} data-tone={tone}>
       {text}
+    </a>
+  );
+}
+
+/** A row has no room for the time, which is then only in the tooltip. */
+export function silenceTag(info: ListedMachine | undefined, length: "short" | "long"): VNode | null {
+  const [silence] = info ? silencesOf(info) : [];
+  if (!silence) return null;
+  const text = `silenced until ${shortTime(silence.ends_ms)}`;
+  return (
+    <a class="tag" href={alertsLink("silences", { silence: silence.id })} title={text} data-tone="quiet">
+      {length === "long" ? text : "silenced"}
     </a>
   );
 }

@@ -9,6 +9,7 @@ import type { ListedCheck, ListedMachine } from "../../api/generated";
 import { useQuery } from "../../api/query";
 import { type PageProps, replaceQuery } from "../../app/router";
 import { DialogOutlet } from "../../ui/dialog";
+import { useActiveSilences } from "../host/silences";
 import { AddHostButton } from "./add-host";
 import { BrokerWarnings, useBrokerWarnings } from "./brokers";
 import { HostCards } from "./cards";
@@ -55,6 +56,7 @@ export default function FleetPage({ query }: PageProps): VNode {
   const isComplete = warnings.length === 0;
   const hardware = useHardwareFaults();
   const notAlwaysOn = useNotAlwaysOn();
+  useActiveSilences();
   const inventory = useMemo(
     () => ({
       hosts: allHosts ? byId(allHosts) : null,
@@ -91,7 +93,7 @@ export default function FleetPage({ query }: PageProps): VNode {
         <Totals store={store} inventory={inventory} />
         <div class="actions">
           <CompareButton groups={groups} selected={selected} />
-          <AddHostButton hosts={hosts ?? []} />
+          <AddHostButton />
         </div>
       </div>
       <Problems store={store} inventory={inventory} machines={hosts} checks={checks} />
@@ -120,7 +122,7 @@ export default function FleetPage({ query }: PageProps): VNode {
         // The cards stay in the order of their names, since one that moves cannot be watched.
         <HostCards
           entries={active.filter((entry) => groups[0]!.entries.includes(entry))}
-          instances={active.map(({ host }) => host.peek().instance)}
+          allEntries={active}
           inventory={inventory}
           checksByHost={checksByHost}
           nowMs={store.nowMs}

@@ -41,7 +41,7 @@ export function NextSteps({ hosts }: { hosts: ListedMachine[] }): VNode | null {
       title: "Add a host",
       benefit: "Monitor another machine",
       isDone: hosts.length > 1,
-      dialog: <AddHostDialog hosts={hosts} />,
+      dialog: <AddHostDialog />,
     },
     { title: "Add a check", benefit: "Watch a website or a cron job", isDone: data.hasCheck, href: link("/checks") },
     { title: "Collect logs", benefit: "Search files and the journal", isDone: data.hasLogs, dialog: <LogsDialog /> },

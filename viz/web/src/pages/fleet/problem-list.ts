@@ -1,5 +1,6 @@
 // Collects what is wrong in the fleet, most urgent first: one entry for each kind of problem, with a few examples.
 
+import { recoveryText } from "../../api/alert-state";
 import { toneOf } from "../../api/alert-summary";
 import type { AlertSummary, FiringAlert, ListedCheck, ListedMachine, ScrapeTargetList } from "../../api/generated";
 import type { LiveHost } from "../../api/types/live";
@@ -144,13 +145,18 @@ function targetProblem({ pools, targets }: ScrapeTargetList): Problem {
 }
 
 function alertProblem({ counts, severity }: AlertSummary, worst: FiringAlert[]): Problem {
-  const all = worst.map((alert) => ({ text: alertText(alert), href: alertsLink("", { alert: alert.fingerprint }) }));
+  const all = worst.map((alert) => ({
+    text: alertText(alert) + (recoveryText(alert) ? ", recovering" : ""),
+    href: alertsLink("", { alert: alert.fingerprint }),
+  }));
 
   // Alerts that differ only in labels that are not shown would read as one alert listed twice.
   const distinct = all.filter(({ text }, index) => all.findIndex((other) => other.text === text) === index);
   const examples = distinct.slice(0, EXAMPLES_MAX);
   const title = counted(counts.firing, "unattended alert");
-  return { kind: "alerts", title, href: alertsLink(""), tone: toneOf(severity), count: counts.firing, examples };
+  const isOver = worst.length >= counts.firing && worst.every(recoveryText);
+  const tone = isOver ? "info" : toneOf(severity);
+  return { kind: "alerts", title, href: alertsLink(""), tone, count: counts.firing, examples };
 }
 
 /** An alert about an exporter has the host of the agent that scrapes it, so its job tells it from the host's own. */

@@ -9,9 +9,10 @@ import type { LiveHost } from "../../api/types/live";
 import { COMPARED_HOSTS_MAX, hostLink } from "../../app/links";
 import { Sparkline } from "../../charts/sparkline";
 import { format, percent, whole } from "../../ui/format";
-import { pressureSeverity, severity, topPressure } from "./attention";
+import { dfPercent } from "../host/df-percent";
+import { currentFigures, pressureSeverity, severity, topPressure } from "./attention";
 import type { HostFaults } from "./hardware";
-import { alertTag, checkTag, hostBadge, reason } from "./host-status";
+import { alertTag, checkTag, hostBadge, reason, silenceTag } from "./host-status";
 import { labelOf } from "./selection";
 import type { HostEntry } from "./store";
 
@@ -38,8 +39,7 @@ export function HostRow(props: HostRowProps): VNode {
   const host = entry.host.value;
   const trend = entry.trend.value;
 
-  // A lost host's last values would look current.
-  const values: Partial<LiveHost> = host.state === "lost" ? {} : host;
+  const values = currentFigures(host);
   const pressure = topPressure(values);
 
   return (
@@ -52,12 +52,12 @@ export function HostRow(props: HostRowProps): VNode {
         {alertTag(host.instance)}
         {checkTag(info, checks)}
       </th>
-      {cell("state", hostBadge(host, mayBeOff), reason(host, faults, nowMs))}
+      {cell("state", hostBadge(host, mayBeOff), silenceTag(info, "short"), reason(host, faults, nowMs))}
       {columns.map((name) => labelCell(name, labelOf(name, host, info)))}
       {cell("cpu", <Sparkline values={trend.cpu} max={1} />, number(percent(values.cpu), severity(values.cpu)))}
       {shareCell("memory", values.mem, percent)}
       {shareCell("disk", values.disk_busy, whole)}
-      {shareCell("full", values.fs, whole)}
+      {shareCell("full", values.fs, dfPercent)}
       {cell("network", <Sparkline values={trend.network} />, rate("↓", values.rx), rate("↑", values.tx))}
       {cell(
         "pressure",

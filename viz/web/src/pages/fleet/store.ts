@@ -5,7 +5,7 @@ import { batch, computed, type ReadonlySignal, type Signal, signal } from "@prea
 import type { ChartHistory, ChartTerm, ListedMachine } from "../../api/generated";
 import { BUSY_MODES } from "../../api/quantities";
 import type { LiveHost, LiveMessage, Subscription } from "../../api/types/live";
-import { compareNames } from "./attention";
+import { compareNames, currentFigures } from "./attention";
 import type { HostFaults } from "./hardware";
 
 export interface HostEntry {
@@ -71,7 +71,7 @@ export class FleetStore {
   private trendAtMs = 0;
 
   /** `isInUse` is true while the pointer or the focus is on a row, which must then stay in its place. */
-  constructor(private readonly isInUse: () => boolean) {}
+  constructor(readonly isInUse: () => boolean) {}
 
   get size(): number {
     return this.entries.size;
@@ -90,11 +90,8 @@ export class FleetStore {
       for (const host of message.hosts) this.update(host);
       if (hasElapsed(this.trendAtMs, message.now_ms, TREND_STEP_MS)) this.extendTrends(message.now_ms);
 
-      const isDue = hasElapsed(this.orderedAtMs, message.now_ms, REORDER_MS) && !this.isInUse();
-      if (message.type === "fleet" || wasEmpty || isDue) {
-        this.orderedAtMs = message.now_ms;
-        this.orderVersion.value += 1;
-      }
+      if (message.type === "fleet" || wasEmpty || hasElapsed(this.orderedAtMs, message.now_ms, REORDER_MS))
+        this.reorder();
     });
   }
 
@@ -115,7 +112,7 @@ export class FleetStore {
       for (const host of hosts) this.update(host);
       if (gone.length === 0 && before.size === this.scrapedIds.size) return;
       this.byName = null;
-      this.orderVersion.value += 1;
+      this.reorder();
     });
   }
 
@@ -128,6 +125,13 @@ export class FleetStore {
       const isRemoved = hosts !== null && isComplete && !info && state === "lost";
       return info?.state !== "retired" && !isRemoved;
     });
+  }
+
+  /** While a row is in use, this is left to a later update. */
+  private reorder(): void {
+    const isDeferred = this.isInUse();
+    this.orderedAtMs = isDeferred ? 0 : this.nowMs.peek();
+    if (!isDeferred) this.orderVersion.value += 1;
   }
 
   /** The map keeps the new order, so that the next sort has little to do. */
@@ -168,11 +172,10 @@ export class FleetStore {
     this.trendAtMs = nowMs;
     this.trendVersion.value += 1;
     for (const { host, samples } of this.entries.values()) {
-      const { state, cpu, rx, tx } = host.peek();
-      const isLost = state === "lost";
+      const { cpu, rx, tx } = currentFigures(host.peek());
       samples.copyWithin(0, 1);
-      samples[TREND_POINTS - 1] = isLost ? Number.NaN : (cpu ?? Number.NaN);
-      samples[2 * TREND_POINTS - 1] = isLost ? Number.NaN : (rx ?? 0) + (tx ?? 0);
+      samples[TREND_POINTS - 1] = cpu ?? Number.NaN;
+      samples[2 * TREND_POINTS - 1] = (rx ?? Number.NaN) + (tx ?? 0);
     }
   }
 

@@ -13,6 +13,7 @@ import { escapeRegex } from "../../ui/logs/highlight";
 import { QueryView } from "../../ui/query-view";
 import { EmptyState } from "../../ui/status";
 import { useDebounced } from "../../ui/use-debounced";
+import { LostHostsNote } from "./lost-hosts-note";
 import { FleetHeading } from "./tabs";
 
 interface FleetTablePageProps<List> {
@@ -59,6 +60,7 @@ export function FleetTablePage<List>(props: FleetTablePageProps<List>): VNode {
           <TextField label="Host name contains" value={typed} onValue={(hosts) => setQuery({ hosts: hosts || null })} />
         </div>
       )}
+      <LostHostsNote plural={plural} />
       <QueryView subject={`the ${plural}`} query={query}>
         {({ count, list }) =>
           list === null ? (

@@ -4,7 +4,7 @@
 // milliseconds. So a large fleet does them in separate frames, except when the user has changed the view.
 
 import { untracked } from "@preact/signals";
-import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { live } from "../../api/live";
 import type { LiveMessage } from "../../api/types/live";
 import { type HostGroup, selectGroups } from "./selection";
@@ -37,8 +37,13 @@ export function useLiveFleet(store: FleetStore): void {
 export function useGroups(store: FleetStore, inventory: Inventory, view: FleetView): HostGroup[] {
   const version = store.orderVersion.value;
   const isLarge = store.size > SMALL_FLEET_MAX;
+
+  // Each poll makes a new inventory, which must not move a row that is in use either.
+  const applied = useRef(inventory);
+  if (applied.current.hosts === null || !store.isInUse()) applied.current = inventory;
+
   const select = () => untracked(() => selectGroups(store.active(inventory), inventory, view));
-  const immediate = useMemo(select, [view, isLarge || version, isLarge ? inventory.hosts === null : inventory]);
+  const immediate = useMemo(select, [view, isLarge || version, isLarge ? inventory.hosts === null : applied.current]);
 
   const [deferred, setDeferred] = useState<{ replaces: HostGroup[]; groups: HostGroup[] } | null>(null);
   useEffect(() => {
@@ -48,7 +53,7 @@ export function useGroups(store: FleetStore, inventory: Inventory, view: FleetVi
       timer = window.setTimeout(() => setDeferred({ replaces: immediate, groups }), PAUSE_MS);
     }, PAUSE_MS);
     return () => clearTimeout(timer);
-  }, [version, inventory, immediate]);
+  }, [version, applied.current, immediate]);
 
   return deferred?.replaces === immediate ? deferred.groups : immediate;
 }

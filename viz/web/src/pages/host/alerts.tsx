@@ -1,7 +1,7 @@
 // A host's alerts: the current ones as a list, and those within the window as marks for the charts.
 
 import type { VNode } from "preact";
-import { toneOf } from "../../api/alert-summary";
+import { alertTone, recoveryText } from "../../api/alert-state";
 import { alertText, factsOf } from "../../api/alert-text";
 import { get } from "../../api/client";
 import { now } from "../../api/clock";
@@ -70,10 +70,14 @@ export function HostAlerts({ instance, query }: { instance: string; query: Query
 export function AlertLine({ alert, listed }: { alert: FiringAlert; listed: FiringAlert[] }): VNode {
   const isFiring = alert.state === "firing";
   const state = alert.ack ? `acknowledged by ${alert.ack.by}` : isFiring ? alert.severity : alert.state;
+  const recovery = recoveryText(alert);
   return (
-    <li data-tone={isFiring ? toneOf(alert.severity) : "quiet"}>
+    <li data-tone={alertTone(alert)}>
       <a href={alertsLink("", { alert: alert.fingerprint })}>{alert.name}</a>
-      <span class="grow clamp">{alertText(factsOf(alert), listed.map(factsOf))}</span>
+      <span class="grow clamp">
+        {recovery && `${recovery}. Was: `}
+        {alertText(factsOf(alert), listed.map(factsOf))}
+      </span>
       <span>{joinFacts(state, alert.unknown_reason && "state unknown", duration(now() - alert.starts_ms))}</span>
     </li>
   );

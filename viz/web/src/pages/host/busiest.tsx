@@ -5,7 +5,7 @@ import type { QueryResult } from "../../api/query";
 import type { ChartSubject } from "../../app/log-links";
 import { ApproximationMark } from "../../charts/approximation-mark";
 import { Sparkline } from "../../charts/sparkline";
-import { format, percent } from "../../ui/format";
+import { duration, format, percent } from "../../ui/format";
 import { highest } from "../../ui/ranked/ranking";
 import { type RankedColumn, RankedTable } from "../../ui/ranked/table";
 import { withLimit } from "./columns";
@@ -17,6 +17,8 @@ interface ConsumerCardProps {
   kind: ConsumerKind;
   instance: string;
   hasAgent: boolean;
+  /** Whether the host has any samples in the time range. If not, a missing table says nothing of its collectors. */
+  hasSamples: boolean;
   query: QueryResult<Consumers | null>;
 }
 
@@ -39,12 +41,13 @@ const SHOWN_COUNT = 10;
 /** So many of the largest are listed even if they are idle. */
 const LARGEST_COUNT = 3;
 
-export function ConsumerCard({ kind, instance, hasAgent, query: { data, error } }: ConsumerCardProps): VNode {
+export function ConsumerCard({ kind, instance, hasAgent, hasSamples, query }: ConsumerCardProps): VNode {
+  const { data, error } = query;
   const { title, plural, subject } = WORDS[kind];
   const id = `busy-${kind}`;
   if (!data || error) {
     const advice = hasAgent ? `To enable them, add “${kind}” to agent.collectors.enable.` : "They need an agent.";
-    const off = `This host reports no ${plural} in this time range. ${advice}`;
+    const off = `This host reports no ${plural} in this time range. ${hasSamples ? advice : ""}`;
     return (
       <div class="collapsed-card">
         <h3 id={id}>{title}</h3>
@@ -130,7 +133,7 @@ function columnsOf(kind: ConsumerKind, consumers: Consumer[]): RankedColumn<Cons
       hiddenOn: "tablet",
       cell: (row) => <Sparkline values={row.cpuTrend} max={cpuMax} />,
     },
-    { key: "cpu", title: "CPU", sortValue: (row) => row.cpu, cell: (row) => percent(row.cpu) },
+    { key: "cpu", title: "CPU", sortValue: (row) => row.cpu, cell: cpuCell },
     ...(kind === "cgroup" ? [throttled] : []),
     {
       key: "memory",
@@ -153,6 +156,15 @@ function columnsOf(kind: ConsumerKind, consumers: Consumer[]): RankedColumn<Cons
       cell: (row) => format(row.disk, "bytes/s"),
     },
   ];
+}
+
+function cpuCell({ cpu, cpuSeconds }: Consumer): VNode | string {
+  if (cpu !== null || cpuSeconds === undefined) return percent(cpu);
+  return (
+    <span title="Its CPU time since it started. With a single sample it has no average, and counts in All others.">
+      {duration(cpuSeconds * 1000)} in total
+    </span>
+  );
 }
 
 function chartsOf(kind: ConsumerKind, instance: string, { name }: Consumer): UsageChart[] {

@@ -14,6 +14,11 @@ export function withLimit(text: string, limit: string | false): VNode {
   );
 }
 
+/** A phone has no room for the column of hosts, so there this stands under a row's name. */
+export function hostOnPhone(row: { instance: string }): VNode {
+  return <span class="phone-only">{hostColumn().cell(row)}</span>;
+}
+
 /** For a table of the whole fleet. */
 export function hostColumn<Row extends { instance: string }>(): RankedColumn<Row> {
   return {

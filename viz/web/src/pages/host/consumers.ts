@@ -16,6 +16,8 @@ export interface Consumer {
   pids: string[];
   /** The mean over the window, in cores. */
   cpu: number | null;
+  /** All CPU time since it started. It is known from one sample, while the mean needs two. */
+  cpuSeconds?: number | undefined;
   cpuTrend: (number | null)[];
   /** The share of its CPU quota's periods in which it was throttled. */
   throttled: number | null;
@@ -77,6 +79,7 @@ export async function loadConsumers(
 
   const nameOf = (labels: Series["labels"]) => labels[label] ?? "";
   const cpus = valuesBy(series.cpu, nameOf);
+  const cpuSeconds = valuesBy(series.members, nameOf, (a, b) => a + b);
   const throttled = valuesBy(series.throttled, nameOf);
   const memories = valuesBy(series.memory, nameOf);
   const peaks = valuesBy([...series.memory, ...series.peakOfOne, ...series.peakOfSum], nameOf);
@@ -88,6 +91,7 @@ export async function loadConsumers(
     name,
     pids,
     cpu: cpus.get(name) ?? null,
+    cpuSeconds: cpuSeconds.get(name),
     cpuTrend: cpuTrends.get(name) ?? [],
     throttled: throttled.get(name) ?? null,
     memory: memories.get(name) ?? null,
@@ -127,7 +131,7 @@ function figureQueries(kind: ConsumerKind, host: string, coverage: Coverage) {
   const peakStepMs = Math.max(coverage.intervalMs, stepsOf(coverage, PEAK_POINTS).step * 1000);
 
   return {
-    members: `group by (${label}, pid) (last_over_time(${cpu}${host}${range}))`,
+    members: `max by (${label}, pid) (last_over_time(${cpu}${host}${range}))`,
     cpu: rate(cpu),
     memory: memorySum,
     read: rate(read),

@@ -6,7 +6,7 @@ import { subjectOfLabels } from "../../app/log-links";
 import { ApproximationMark } from "../../charts/approximation-mark";
 import { format, percent, whole } from "../../ui/format";
 import { type RankedColumn, RankedTable } from "../../ui/ranked/table";
-import { hostColumn, withLimit } from "./columns";
+import { hostColumn, hostOnPhone, withLimit } from "./columns";
 import { type ContainerList, type ContainerUsage, containerKey } from "./container-usage";
 import { type Coverage, describePartial } from "./coverage";
 import { type UsageChart, UsageDetails } from "./usage-details";
@@ -95,7 +95,12 @@ export function ContainerTable({ list, labelledBy, fleetCharts }: ContainerTable
       columns={fleetCharts ? [NAME, { ...HOST, hiddenOn: "phone" }, ...FIGURES] : [NAME, ...FIGURES]}
       defaultSort="cpu"
       isUrgent={({ status }) => status?.isTrouble === true}
-      noteOf={statusNote}
+      noteOf={(row) => (
+        <>
+          {fleetCharts && hostOnPhone(row)}
+          {statusNote(row)}
+        </>
+      )}
       rows={list.containers}
       keyOf={containerKey}
       searchText={(row) => `${row.title} ${row.image} ${row.status?.text ?? ""} ${fleetCharts ? row.instance : ""}`}

@@ -3,6 +3,8 @@
 // A snapshot of the window comes first, and rows are appended as they arrive. Both go through the same terms, so a
 // line means the same on either side of the join. A page that was too slow for the rows gets another snapshot, which
 // replaces all its data. A host without an agent has no live stream, so its snapshots are polled.
+//
+// A live window moves with the rows. While the host is silent, it follows the clock instead.
 
 import { batch, computed, type Signal, signal } from "@preact/signals";
 import type { ChartHistory, ListedMachine } from "../../api/generated";
@@ -55,8 +57,10 @@ export class HostFeed {
   readonly error = signal<string | null>(null);
   /** The step of the charts if a point is the mean of several samples. Otherwise null, as while they load. */
   readonly averagedStepMs = signal<number | null>(null);
+  /** The window is live and the host does not report, so there are no present values. */
+  readonly isSilent = signal(false);
   /** Distinguishes the host's own series from those that its agent scrapes. */
-  info: ListedMachine | undefined;
+  private info: ListedMachine | undefined;
   private readonly charts: ChartState[] = GROUPS.flatMap(({ charts }) =>
     charts.map((spec) => ({
       spec,
@@ -91,6 +95,17 @@ export class HostFeed {
     return this.charts.find(({ spec }) => spec.id === id)!.data;
   }
 
+  /** Call it each time that the broker has described the host. Only new data ends a silence. */
+  setHost(info: ListedMachine | undefined): void {
+    this.info = info;
+    if (!this.isReportedSilent()) return;
+    batch(() => {
+      this.window.value = currentWindow(this.selection);
+      this.isSilent.value = true;
+      for (const chart of this.charts) this.publish(chart);
+    });
+  }
+
   /** Subscribes to a time selection. The charts keep their data until the snapshot arrives. */
   start(selection: TimeSelection, pixels: number): void {
     this.stop();
@@ -117,6 +132,14 @@ export class HostFeed {
     clearTimeout(this.collectTimer);
     this.collectTimer = 0;
     this.tracker = null;
+  }
+
+  private isReportedSilent(): boolean {
+    return !this.selection.fixed && this.info !== undefined && this.info.state !== "fresh";
+  }
+
+  private publish({ data, grid }: ChartState): void {
+    if (grid) data.value = { ...copyOf(grid), approximations: this.approximations, hasEnded: this.isSilent.peek() };
   }
 
   /** Returns the function that ends it. */
@@ -164,6 +187,7 @@ export class HostFeed {
     this.tracker = new Tracker(this.stepMs, this.intervalMs);
     this.isLoading.value = false;
     this.error.value = null;
+    this.isSilent.value = this.isReportedSilent();
     this.averagedStepMs.value = this.stepMs > this.intervalMs ? this.stepMs : null;
 
     const series = [...history.terms];
@@ -174,7 +198,7 @@ export class HostFeed {
       chart.slowValues = lastSlowValues(terms, own);
       chart.isLastPointOpen = false;
       if (!this.selection.fixed) trimEnd(chart.grid);
-      chart.data.value = copyOf(chart.grid, this.approximations);
+      this.publish(chart);
     }
   }
 
@@ -198,13 +222,14 @@ export class HostFeed {
     const { from, to } = this.window.peek();
     const start = this.selection.texts ? currentWindow(this.selection).from : point.t - (to - from);
     this.window.value = { from: start, to: point.t };
+    this.isSilent.value = point.gap;
 
     const readings = readingsByMetric(point, this.info);
     for (const chart of this.charts) {
       if (!chart.grid) continue;
       this.appendPoint(chart, point, readings);
       trim(chart.grid, (start - 2 * this.stepMs) / 1000);
-      chart.data.value = copyOf(chart.grid, this.approximations);
+      this.publish(chart);
     }
   }
 
@@ -226,11 +251,10 @@ export class HostFeed {
 }
 
 /** The grid is changed in place, while a chart that is off screen holds on to the data it last drew. */
-function copyOf({ times, lines }: Grid, approximations: string[]): ChartData {
+function copyOf({ times, lines }: Grid): ChartData {
   return {
     times: [...times],
     lines: [...lines].map(([name, values]) => ({ name, values: [...values], isMuted: name === "Free" })),
-    approximations,
   };
 }
 

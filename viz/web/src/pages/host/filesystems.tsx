@@ -2,10 +2,11 @@
 
 import type { VNode } from "preact";
 import { ApproximationMark } from "../../charts/approximation-mark";
-import { duration, format, whole } from "../../ui/format";
+import { duration, format } from "../../ui/format";
 import { type RankedColumn, RankedTable } from "../../ui/ranked/table";
 import { type Severity, severity } from "../fleet/attention";
-import { hostColumn } from "./columns";
+import { hostColumn, hostOnPhone } from "./columns";
+import { dfPercent } from "./df-percent";
 import { type FilesystemList, type FilesystemUsage, filesystemKey } from "./filesystem-usage";
 
 interface FilesystemTableProps {
@@ -54,7 +55,7 @@ const FIGURES: RankedColumn<FilesystemUsage>[] = [
     key: "used",
     title: "Used",
     sortValue: (row) => row.usedShare,
-    cell: (row) => marked(whole(row.usedShare), severity(row.usedShare)),
+    cell: (row) => marked(dfPercent(row.usedShare), severity(row.usedShare)),
   },
   {
     key: "free",
@@ -68,7 +69,7 @@ const FIGURES: RankedColumn<FilesystemUsage>[] = [
     title: "Inodes",
     hiddenOn: "phone",
     sortValue: (row) => row.inodeShare,
-    cell: (row) => marked(whole(row.inodeShare), severity(row.inodeShare)),
+    cell: (row) => marked(dfPercent(row.inodeShare), severity(row.inodeShare)),
   },
   {
     key: "full",
@@ -80,22 +81,13 @@ const FIGURES: RankedColumn<FilesystemUsage>[] = [
 ];
 
 export function FilesystemTable({ list, labelledBy, isFleet = false }: FilesystemTableProps): VNode {
-  // A phone has no room for another column, so the host stands under the mount point.
-  const host = hostColumn<FilesystemUsage>();
-  const mountOnHost = (row: FilesystemUsage) => (
-    <>
-      {MOUNT.cell(row)}
-      <span class="phone-only">{host.cell(row)}</span>
-    </>
-  );
   return (
     <RankedTable<FilesystemUsage>
       name="filesystem"
       labelledBy={labelledBy}
       plural="file systems"
-      columns={
-        isFleet ? [{ ...MOUNT, cell: mountOnHost }, { ...host, hiddenOn: "phone" }, ...FIGURES] : [MOUNT, ...FIGURES]
-      }
+      columns={isFleet ? [MOUNT, { ...hostColumn(), hiddenOn: "phone" }, ...FIGURES] : [MOUNT, ...FIGURES]}
+      noteOf={(row) => (isFleet ? hostOnPhone(row) : null)}
       defaultSort="used"
       rows={list.filesystems}
       keyOf={filesystemKey}

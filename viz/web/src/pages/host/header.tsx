@@ -9,7 +9,7 @@ import { hostLink, instanceOfId, link } from "../../app/links";
 import { type TimeSelection, timeFields } from "../../app/time-selection";
 import { Actions } from "../../ui/button";
 import { ago, duration, format, moment } from "../../ui/format";
-import { StateBadge } from "../../ui/host-state";
+import { groupAndTags, StateBadge } from "../../ui/host-state";
 import { Tabs } from "../../ui/tabs";
 import { joinFacts } from "../../ui/text";
 import { AlwaysOnButton } from "./always-on";
@@ -123,18 +123,14 @@ function Facts({ info }: { info: ListedMachine }): VNode {
 }
 
 /** Each leads to the hosts that share it. */
-function Labels({ info: { labels = {}, group, tags = [] } }: { info: ListedMachine }): VNode {
-  const all = [
-    ...Object.entries(labels).map(([name, value]) => ({ text: `${name}=${value}`, q: `${name}=${value}` })),
-    ...(group ? [{ text: `group ${group}`, q: group }] : []),
-    ...tags.map((tag) => ({ text: `#${tag}`, q: tag })),
-  ];
-  const omitted = all.slice(LABELS_MAX).map(({ text }) => text);
+function Labels({ info }: { info: ListedMachine }): VNode {
+  const all = [...Object.entries(info.labels ?? {}).map(([name, value]) => `${name}=${value}`), ...groupAndTags(info)];
+  const omitted = all.slice(LABELS_MAX);
   return (
     <ul class="host-labels" aria-label="Labels">
-      {all.slice(0, LABELS_MAX).map(({ text, q }) => (
+      {all.slice(0, LABELS_MAX).map((text) => (
         <li key={text}>
-          <a class="tag" data-tone="quiet" href={link("/", { q })} title={text}>
+          <a class="tag" data-tone="quiet" href={link("/", { q: text })} title={text}>
             {text}
           </a>
         </li>

@@ -38,6 +38,7 @@ import { usePeaks } from "./peaks";
 import { findScrapedHost } from "./scraped";
 import { SectionLinks } from "./section-links";
 import { HostSections, sectionTitles } from "./sections";
+import { HostSilences } from "./silence";
 import { HostSummary } from "./summary";
 import { useHostUsage } from "./use-usage";
 
@@ -98,17 +99,18 @@ function Metrics({ id, info, query, isHidden }: MetricsProps): VNode {
 
   const charts = useRef<HTMLDivElement>(null);
   const [feed] = useState(() => new HostFeed(id, selection));
-  feed.info = info;
+  useLayoutEffect(() => feed.setHost(info), [info]);
   useLayoutEffect(() => {
     const width = charts.current?.querySelector(".plot")?.clientWidth ?? USUAL_CHART_PX;
     feed.start(selection, Math.max(100, width - AXIS_PX));
     return () => feed.stop();
   }, [selectionKey(selection)]);
 
-  // A lost host opens at its last minutes. This happens only once, so that "Back to live" works. Nobody chose
-  // that time, so the next page does not get it.
+  // A lost or retired host opens at its last minutes. This happens only once, so that "Back to live" works. Nobody
+  // chose that time, so the next page does not get it.
   useLayoutEffect(() => {
-    if (info?.state !== "lost" || !info.last_seen_ms || selection.fixed) return;
+    const isGone = info?.state === "lost" || info?.state === "retired";
+    if (!isGone || !info.last_seen_ms || selection.fixed) return;
     const length = rangeMs(selection.range)!;
     const to = info.last_seen_ms + length * SHARE_AFTER_LAST_SAMPLE;
     selectTime(fixedAt(selection, { from: to - length, to }), "replace");
@@ -136,6 +138,7 @@ function Metrics({ id, info, query, isHidden }: MetricsProps): VNode {
 
   return (
     <>
+      {info && <HostSilences host={info} />}
       {info && <HostAlerts instance={info.instance} query={alerts} />}
       <HardwareHeadlines query={usage.hardware} info={info} selection={selection} />
       <div hidden={isHidden}>

@@ -18,7 +18,7 @@ const LISTED_S = 24 * HOUR_S;
 /** Its page opens for longer, since a link may be to the past. */
 const REMEMBERED_S = 400 * LISTED_S;
 /** Prometheus advises against scrape intervals above 2 minutes. */
-const LATE_MS = 150_000;
+export const LATE_MS = 150_000;
 /** A query repeats the list of names for each selector, and may have 64 KiB. */
 const NAMES_MAX = 100;
 /** An agent may scrape a node_exporter on its own machine, which is that agent's host. */

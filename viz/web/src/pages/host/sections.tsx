@@ -58,7 +58,14 @@ export function HostSections({ info, usage, selection, ...grid }: SectionsProps)
     Processes:
       info &&
       (["process", "cgroup"] as const).map((kind) => (
-        <ConsumerCard key={kind} kind={kind} instance={info.instance} hasAgent={!isScraped(info)} query={usage[kind]} />
+        <ConsumerCard
+          key={kind}
+          kind={kind}
+          instance={info.instance}
+          hasAgent={!isScraped(info)}
+          hasSamples={!isEmpty && !grid.feed.isLoading.value}
+          query={usage[kind]}
+        />
       )),
     Containers:
       failure("containers", containers.error) ??

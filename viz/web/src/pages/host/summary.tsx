@@ -1,16 +1,17 @@
 // The summary on the first screen of a host's page: CPU, memory, disks, network and alerts, with the top consumer of each.
-// A large figure is at the end of the time range, and the rest cover all of it.
+// A large figure is at the end of the time range, and the rest cover all of it. A silent host has no present ones.
 
 import type { ComponentChildren, VNode } from "preact";
-import { toneOf } from "../../api/alert-summary";
+import { alertTone, recoveryText } from "../../api/alert-state";
 import type { ListedMachine } from "../../api/generated";
 import { alertsLink } from "../../app/links";
 import { setQuery } from "../../app/router";
-import { duration, format, percent, whole } from "../../ui/format";
+import { duration, format, percent } from "../../ui/format";
 import { highest } from "../../ui/ranked/ranking";
 import { joinFacts } from "../../ui/text";
 import { type Severity, severity } from "../fleet/attention";
 import type { HostAlertData } from "./alerts";
+import { dfPercent } from "./df-percent";
 import type { HostFeed } from "./feed";
 import type { FilesystemUsage } from "./filesystem-usage";
 import { fillingSeverity } from "./filesystems";
@@ -42,7 +43,8 @@ interface TileProps {
 
 export function HostSummary({ info, feed, peaks, usage, alerts }: SummaryProps): VNode {
   const month = useMonthlyTraffic(info);
-  const top = topConsumers(usage);
+  const traffic = totalTraffic(feed.dataOf("network").value);
+  const top = topConsumers(usage, traffic ? traffic.received.mean + traffic.sent.mean : 0);
   const unknown = usage.process.data === null && !top.cpu ? <NoProcesses /> : null;
   const topDevice = (chartId: string): TopConsumer | undefined => {
     const device = busiestDevice(feed.dataOf(chartId).value);
@@ -51,18 +53,20 @@ export function HostSummary({ info, feed, peaks, usage, alerts }: SummaryProps):
 
   const cpu = cpuBusy(feed.dataOf("cpu").value);
   const memory = memoryUse(feed.dataOf("memory").value);
-  const memoryShare = memory && memory.used.last / memory.total;
   const memoryPeak = Math.max(memory?.used.max ?? 0, ...(peaks?.get("memory")?.get("Used")?.highs ?? []));
-  const traffic = totalTraffic(feed.dataOf("network").value);
   const hasDisks = Boolean(feed.dataOf("disk-throughput").value?.lines.length);
   const bytes = (value: number) => format(value, "bytes");
+
+  const present = feed.isSilent.value ? {} : { cpu, memory, traffic, list: usage.filesystems.data };
+  const memoryShare = present.memory && present.memory.used.last / present.memory.total;
+  const memoryUsed = present.memory ? `${bytes(present.memory.used.last)} used, ` : "";
 
   return (
     <section class="host-summary" aria-label="Summary">
       <Tile
         name="CPU"
-        value={percent(cpu?.last)}
-        level={severity(cpu?.last)}
+        value={percent(present.cpu?.last)}
+        level={severity(present.cpu?.last)}
         detail={cpu && `average ${percent(cpu.mean)}`}
       >
         {unknown ?? <Top consumer={top.cpu} />}
@@ -71,17 +75,17 @@ export function HostSummary({ info, feed, peaks, usage, alerts }: SummaryProps):
         name="Memory"
         value={percent(memoryShare)}
         level={severity(memoryShare)}
-        detail={memory && `${bytes(memory.used.last)} used, peak ${bytes(memoryPeak)}`}
+        detail={memory && `${memoryUsed}peak ${bytes(memoryPeak)}`}
       >
         {unknown ?? <Top consumer={top.memory} />}
       </Tile>
-      <DiskTile filesystems={usage.filesystems.data?.filesystems ?? []}>
+      <DiskTile filesystems={present.list?.filesystems ?? []}>
         <Top consumer={top.disk ?? topDevice("disk-throughput")} idleText={hasDisks && "No disk I/O"} />
       </DiskTile>
       <Tile
         name="Network"
-        value={traffic ? `${format(traffic.received.last, "bytes/s")} in` : "–"}
-        detail={traffic && `${format(traffic.sent.last, "bytes/s")} out`}
+        value={present.traffic ? `${format(present.traffic.received.last, "bytes/s")} in` : "–"}
+        detail={present.traffic && `${format(present.traffic.sent.last, "bytes/s")} out`}
         extra={month && `This month:\n${bytes(month.receivedBytes)} in, ${bytes(month.sentBytes)} out`}
       >
         <Top consumer={top.network ?? topDevice("network")} idleText={traffic !== null && "No traffic"} />
@@ -106,7 +110,7 @@ function DiskTile({ filesystems, children }: { filesystems: FilesystemUsage[]; c
   return (
     <Tile
       name="Disks"
-      value={worst ? `${whole(worst.usedShare)} full` : "–"}
+      value={worst ? `${dfPercent(worst.usedShare)} full` : "–"}
       level={soonest ? "alarm" : severity(worst?.usedShare)}
       detail={detail}
     >
@@ -116,13 +120,14 @@ function DiskTile({ filesystems, children }: { filesystems: FilesystemUsage[]; c
 }
 
 function AlertTile({ instance, alerts }: { instance: string } & Pick<SummaryProps, "alerts">): VNode {
-  const unattended = alerts?.alerts.filter(({ state }) => state === "firing") ?? [];
-  const isAlarm = unattended.some((alert) => toneOf(alert.severity) === "alarm");
+  const tones = alerts?.alerts.map(alertTone) ?? [];
+  const isRecovering = alerts?.alerts.filter(recoveryText).length === alerts?.alertCount;
+  const count = alerts?.alertCount ? `${alerts.alertCount} ${isRecovering ? "recovering" : "firing"}` : "None";
   return (
     <Tile
       name="Alerts"
-      value={alerts ? (alerts.alertCount > 0 ? `${alerts.alertCount} firing` : "None") : "–"}
-      level={isAlarm ? "alarm" : unattended.length > 0 ? "warn" : "calm"}
+      value={alerts ? count : "–"}
+      level={tones.includes("alarm") ? "alarm" : tones.some((tone) => tone !== "quiet") ? "warn" : "calm"}
       detail={alerts && `${alerts.windowCount.toLocaleString("en")} in the time range`}
     >
       <a href={alertsLink("history", { host: instance })}>Alert history</a>

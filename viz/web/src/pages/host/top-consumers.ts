@@ -1,4 +1,7 @@
 // Names what used the most of each resource of a host. A process says the most, then a container, then a service.
+//
+// The agent names only some of each kind, and no process that lives for seconds. The top one of a kind is blamed only
+// if the named ones together explain at least half of the use.
 
 import { format, percent } from "../../ui/format";
 import { highest } from "../../ui/ranked/ranking";
@@ -14,7 +17,12 @@ export interface TopConsumer {
   row?: { table: string; key: string };
 }
 
-export function topConsumers(usage: HostUsage): Record<"cpu" | "memory" | "disk" | "network", TopConsumer | undefined> {
+type Resource = "cpu" | "memory" | "disk" | "network";
+
+const KINDS = ["process", "cgroup"] as const;
+
+/** `hostTraffic` is the mean of the host's bytes a second, in both directions. */
+export function topConsumers(usage: HostUsage, hostTraffic = 0): Record<Resource, TopConsumer | undefined> {
   const topOf = (kind: ConsumerKind, read: (row: Consumer) => number | null, print: (value: number) => string) => {
     const [top] = highest(usage[kind].data?.named ?? [], 1, read);
     return top && { title: consumerTitle(kind, top), amount: print(read(top)!), row: { table: kind, key: top.name } };
@@ -30,6 +38,13 @@ export function topConsumers(usage: HostUsage): Record<"cpu" | "memory" | "disk"
   const bytes = (value: number) => format(value, "bytes");
   const atPeak = (value: number) => `${bytes(value)} at its peak`;
   const rate = (value: number) => format(value, "bytes/s");
+
+  // Control groups of version 1 have no remainder of I/O, so the total is taken from the kind that has seen more.
+  const namedIo = (kind: ConsumerKind) => sum(usage[kind].data?.named ?? [], disk);
+  const totalIo = Math.max(...KINDS.map((kind) => namedIo(kind) + (usage[kind].data?.others?.disk ?? 0)));
+  const ioKind = KINDS.find((kind) => explains(namedIo(kind), totalIo));
+  const containerTraffic = sum(usage.containers.data?.containers ?? [], (row) => row.network);
+
   return {
     cpu:
       unnamedCpu(usage.process.data) ??
@@ -37,16 +52,23 @@ export function topConsumers(usage: HostUsage): Record<"cpu" | "memory" | "disk"
       topContainer(cpu, cores) ??
       topOf("cgroup", cpu, cores),
     memory: topOf("process", peak, atPeak) ?? topContainer((row) => row.memory, bytes) ?? topOf("cgroup", peak, atPeak),
-    disk: topOf("process", disk, rate) ?? topOf("cgroup", disk, rate),
-    network: topContainer((row) => row.network, rate),
+    disk: ioKind ? topOf(ioKind, disk, rate) : { title: "Unknown process", amount: rate(totalIo - namedIo("process")) },
+    network: explains(containerTraffic, hostTraffic) ? topContainer((row) => row.network, rate) : undefined,
   };
 }
 
-/** The agent names no process that lives only for seconds, as in a build. Then the top one by name is not to blame. */
 function unnamedCpu(processes: Consumers | null | undefined): TopConsumer | undefined {
   const unnamed = processes?.others?.cpu ?? 0;
-  const named = processes?.named.reduce((sum, { cpu }) => sum + (cpu ?? 0), 0) ?? 0;
-  return unnamed > named ? { title: "Brief or small processes", amount: cores(unnamed) } : undefined;
+  const named = sum(processes?.named ?? [], ({ cpu }) => cpu);
+  return explains(named, named + unnamed) ? undefined : { title: "Brief or small processes", amount: cores(unnamed) };
+}
+
+function explains(named: number, total: number): boolean {
+  return named >= total / 2;
+}
+
+function sum<Row>(rows: readonly Row[], read: (row: Row) => number | null): number {
+  return rows.reduce((total, row) => total + (read(row) ?? 0), 0);
 }
 
 function cores(value: number): string {
