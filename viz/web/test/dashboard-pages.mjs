@@ -270,21 +270,23 @@ test("saving keeps unknown fields, warns of conflicts and of leaving, and can be
     await warning;
     await page.waitForURL(/#\/d\/old/);
 
-    await saveDashboard(strobe, { uid: "old", title: "Theirs" });
+    await saveDashboard(strobe, { ...imported, title: "Theirs", rows: [{ panels: [{ ...panel, title: "Other" }] }] });
     await press(page, "Save");
     await press(page.getByRole("dialog"), "Save");
     await sees(page, "after you began editing");
     const theirs = await stored("old");
     assert.equal(theirs.dashboard.title, "Theirs");
+    await page.getByRole("radio", { name: "Overwrite" }).check();
     await confirm(page, "Overwrite");
-    const { extra, panels } = (await stored("old")).dashboard;
+    const { title, extra, panels } = (await stored("old")).dashboard;
+    assert.equal(title, "Theirs");
     assert.deepEqual([extra, panels[0].title, panels[0].unknown], ["kept", "Mine", panel.unknown]);
 
     await choose(page, "More", "Version history");
     await page.getByRole("radio", { name: `Version ${theirs.version}` }).check();
     await confirm(page, "Show");
     await press(page, "Restore this version");
-    await until("it is restored", async () => (await stored("old")).dashboard.title === "Theirs");
+    await until("it is restored", async () => (await stored("old")).dashboard.rows?.[0].panels[0].title === "Other");
   };
   await visit(path, act, { axe: true, tolerate: /status of 409/ });
 });

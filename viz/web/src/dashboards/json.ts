@@ -32,3 +32,12 @@ export function asNumber(value: unknown): number | undefined {
 export function lookUp<T>(table: Readonly<Record<string, T>> | undefined, name: string): T | undefined {
   return table && Object.hasOwn(table, name) ? table[name] : undefined;
 }
+
+/** The order of an object's fields does not matter, and an undefined field counts as absent. */
+export function isSameJson(first: unknown, second: unknown): boolean {
+  if (first === second) return true;
+  if (Array.isArray(first) && Array.isArray(second))
+    return first.length === second.length && first.every((item, index) => isSameJson(item, second[index]));
+  if (!isObject(first) || !isObject(second)) return false;
+  return Object.keys({ ...first, ...second }).every((name) => isSameJson(lookUp(first, name), lookUp(second, name)));
+}

@@ -48,7 +48,7 @@ export function upgradeDashboard(stored: unknown): Dashboard {
     ...dashboard,
     title: asText(dashboard["title"]),
     tags: Array.isArray(dashboard["tags"]) ? dashboard["tags"].map(asText) : [],
-    time: { from: asText(from) || "now-6h", to: asText(to) || "now" },
+    time: { ...asObject(dashboard["time"]), from: asText(from) || "now-6h", to: asText(to) || "now" },
     panels: panels as Panel[],
     templating: { ...asObject(dashboard["templating"]), list: variables as Variable[] },
     annotations: { ...asObject(dashboard["annotations"]), list: annotations },

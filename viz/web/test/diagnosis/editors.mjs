@@ -50,6 +50,8 @@ test("the panel editor and the rule editor have the builder, and complete names"
     await editor.filter({ hasText: "rate(node_intr_total[5m])" }).waitFor();
     await checkLayouts(page, "panel-builder", ".explore-builder");
     await button(page, "Cancel").click();
+    await button(page, "Discard").click();
+    await button(page, "Add panel").waitFor();
 
     await page.goto(`${strobe.url}/#/alerts/new-rule`);
     await page.getByRole("radio", { name: "PromQL" }).check();

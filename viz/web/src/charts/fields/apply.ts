@@ -18,7 +18,8 @@ interface Override {
   properties: JsonObject[];
 }
 
-const DEFAULT_THRESHOLDS = { steps: [{ color: "green" }, { color: "red", value: 80 }] };
+/** Grafana's, for a panel that has none. */
+export const DEFAULT_THRESHOLDS = { steps: [{ color: "green" }, { color: "red", value: 80 }] };
 
 export function applyFieldConfig(frames: Frame[], panel: Panel, interpolate: Interpolate): Frame[] {
   const defaults: FieldConfig = { thresholds: DEFAULT_THRESHOLDS, ...asObject(panel.fieldConfig?.defaults) };

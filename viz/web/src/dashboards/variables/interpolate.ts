@@ -68,6 +68,13 @@ export function referencedNames(text: string): string[] {
   return [...text.matchAll(REFERENCE)].map((match) => (match[1] ?? match[2] ?? match[4])!);
 }
 
+/** `replace` gets each reference as it is written, and the name of its variable. */
+export function replaceReferences(text: string, replace: (reference: string, name: string) => string): string {
+  return text.replace(REFERENCE, (reference, plain, old, _format, braced) =>
+    replace(reference, (plain ?? old ?? braced).split(".")[0]),
+  );
+}
+
 function formatValue(name: string, variable: VariableValue, format: string): string {
   const [style = "", ...rest] = format.split(":");
   if (style === "text") return variable.isAll ? "All" : variable.texts.join(" + ");

@@ -36,6 +36,12 @@ export function emptyDashboard(title: string) {
   return { title, schemaVersion: SCHEMA_VERSION, panels: [], time: { from: "now-15m", to: "now" }, refresh: "5s" };
 }
 
+/** A browser takes spaces for a filled-in field. `label` is the field's. */
+export function requireTitle(text: string, label = "Title"): string {
+  if (!text.trim()) throw new Error(`${label}: Enter a title.`);
+  return text.trim();
+}
+
 export function isBuiltIn(uid: string): boolean {
   return uid.startsWith(BUILT_IN_PREFIX);
 }

@@ -8,7 +8,6 @@ import { type Binding, FieldRow, SelectField, TextField } from "../../ui/field";
 import { labelNames, labelValues, metricHelp } from "../../ui/query-editor/lookups";
 import { quote } from "../../ui/query-editor/tokens";
 import { Hint } from "../../ui/status";
-import { joinFacts } from "../../ui/text";
 import {
   AGGREGATIONS,
   BLANK_QUERY,
@@ -22,13 +21,25 @@ import {
   toPromql,
   WINDOWS,
 } from "./builder-query";
+import { MetricField } from "./metric-field";
 
 /** A list of suggestions has at most this many of those that contain the typed text. */
 const SUGGESTIONS_MAX = 200;
 
-export function Builder({ text, onChange }: { text: string; onChange(text: string): void }): VNode {
+interface BuilderProps {
+  text: string;
+  onChange(text: string): void;
+  /** Offered as the value of a filter, such as `$host`. */
+  variables?: string[];
+  /** The filters that an empty query begins with. */
+  firstMatchers?: Matcher[];
+}
+
+export function Builder({ text, onChange, variables = [], firstMatchers = [] }: BuilderProps): VNode {
+  const blank = { ...BLANK_QUERY, matchers: firstMatchers };
+
   // The fields hold more than the text does, such as a filter without a label. They count while they match the text.
-  const [fields, setFields] = useState(BLANK_QUERY);
+  const [fields, setFields] = useState(blank);
   const query = toPromql(fields) === text ? fields : fromPromql(text);
   const change = (next: BuilderQuery) => {
     setFields(next);
@@ -38,11 +49,11 @@ export function Builder({ text, onChange }: { text: string; onChange(text: strin
   return (
     <div class="explore-builder">
       {query ? (
-        <BuilderFields query={query} onChange={(changes) => change({ ...query, ...changes })} />
+        <BuilderFields query={query} variables={variables} onChange={(changes) => change({ ...query, ...changes })} />
       ) : (
         <div class="controls">
           <Hint>The builder cannot show this query.</Hint>
-          <Button onClick={() => change(BLANK_QUERY)}>Clear it and start over</Button>
+          <Button onClick={() => change(blank)}>Clear it and start over</Button>
         </div>
       )}
     </div>
@@ -51,33 +62,36 @@ export function Builder({ text, onChange }: { text: string; onChange(text: strin
 
 interface FieldsProps {
   query: BuilderQuery;
+  variables: string[];
   onChange(changes: Partial<BuilderQuery>): void;
 }
 
-function BuilderFields({ query, onChange }: FieldsProps): VNode {
+function BuilderFields({ query, variables, onChange }: FieldsProps): VNode {
   const { metric, matchers, calculation, aggregation } = query;
-  const metrics = useQuery(() => labelValues("promql", "__name__", null), []).data ?? [];
+  const metrics = useQuery(() => labelValues("promql", "__name__", null), []).data;
   const helps = useQuery(metricHelp, []).data;
-  const selector = metrics.includes(metric) ? `{__name__=${quote(metric)}}` : null;
+  const selector = metrics?.includes(metric) ? `{__name__=${quote(metric)}}` : null;
   const names = useQuery(async () => (selector ? labelNames("promql", selector) : []), [selector]).data ?? [];
 
   const labels = names.filter((name) => name !== "__name__");
-  const help = helps?.[metric]?.[0];
   const bind = (key: Exclude<keyof BuilderQuery, "matchers">): Binding => ({
     value: query[key],
     onValue: (value) => onChange({ [key]: value }),
   });
   const chooseMetric = (name: string) =>
-    onChange({ metric: name.trim(), calculation: suggestedCalculation(name, helps?.[name]?.[0]?.type) });
+    onChange({ metric: name, calculation: suggestedCalculation(name, helps?.[name]?.[0]?.type) });
   const replaceMatcher = (index: number, replacement: Matcher[]) =>
     onChange({ matchers: matchers.flatMap((matcher, i) => (i === index ? replacement : [matcher])) });
 
   return (
     <>
-      <SuggestingField label="Metric" choices={metrics} value={metric} onValue={chooseMetric} />
-      <Hint>{help ? joinFacts(help.type, help.help) : !metric && "Type a part of its name, such as memory."}</Hint>
+      <MetricField names={metrics} helps={helps} value={metric} onValue={chooseMetric} />
       {matchers.map((matcher, i) => (
-        <MatcherFields key={i} {...{ matcher, labels, selector }} onChange={(next) => replaceMatcher(i, next)} />
+        <MatcherFields
+          key={i}
+          {...{ matcher, labels, selector, variables }}
+          onChange={(next) => replaceMatcher(i, next)}
+        />
       ))}
       <Actions>
         <Button onClick={() => onChange({ matchers: [...matchers, { name: "", operator: "=", value: "" }] })}>
@@ -102,11 +116,12 @@ interface MatcherFieldsProps {
   matcher: Matcher;
   labels: string[];
   selector: string | null;
+  variables: string[];
   /** An empty list removes the matcher. */
   onChange(replacement: Matcher[]): void;
 }
 
-function MatcherFields({ matcher, labels, selector, onChange }: MatcherFieldsProps): VNode {
+function MatcherFields({ matcher, labels, selector, variables, onChange }: MatcherFieldsProps): VNode {
   const name = labels.includes(matcher.name) ? matcher.name : null;
   const values = useQuery(async () => (name ? labelValues("promql", name, selector) : []), [name, selector]).data ?? [];
   const bind = (key: keyof Matcher): Binding => ({
@@ -117,7 +132,7 @@ function MatcherFields({ matcher, labels, selector, onChange }: MatcherFieldsPro
     <FieldRow>
       <SuggestingField label="Label" choices={labels} {...bind("name")} />
       <SelectField label="Comparison" choices={OPERATORS} {...bind("operator")} />
-      <SuggestingField label="Value" choices={values} {...bind("value")} />
+      <SuggestingField label="Value" choices={[...variables, ...values]} {...bind("value")} />
       <Button aria-label={`Remove the filter on ${matcher.name || "no label"}`} onClick={() => onChange([])}>
         Remove
       </Button>

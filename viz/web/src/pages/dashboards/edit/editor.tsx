@@ -1,18 +1,19 @@
 // A dashboard while it is edited: the toolbar, and the grid, one panel or the settings. Nothing is stored until Save.
 
 import type { VNode } from "preact";
-import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { parseHash } from "../../../app/links";
 import { link, visit } from "../../../app/router";
 import { offerUnsavedWork } from "../../../app/unsaved-work";
 import type { PanelEnvironment } from "../../../charts/panel-frame";
+import { isSameJson } from "../../../dashboards/json";
 import type { Dashboard, Panel } from "../../../dashboards/model";
 import { Actions, Button } from "../../../ui/button";
 import { FormDialog, openDialog } from "../../../ui/dialog";
 import { EmptyState, Notice, Tag } from "../../../ui/status";
 import type { SavedDashboard } from "../api";
-import { DATA_SOURCES } from "../languages";
 import { PANELS_MAX } from "../layout";
+import { queryPanel } from "../query-panel";
 import type { DashboardTime } from "../view/time";
 import { EditGrid } from "./grid";
 import { addPanel, allPanels, newPanel, replacePanel } from "./operations";
@@ -46,7 +47,7 @@ export interface UnsavedDashboard {
 }
 
 const UNDO_STEPS_MAX = 100;
-const NEW_PANEL = { title: "New panel", datasource: DATA_SOURCES.promql, targets: [{ refId: "A", expr: "" }] };
+const NEW_PANEL = { ...queryPanel("timeseries", [{ language: "promql", text: "" }]), title: "New panel" };
 const NEW_ROW = { type: "row", title: "New row", collapsed: false };
 
 export function Editor(props: EditorProps): VNode {
@@ -56,25 +57,41 @@ export function Editor(props: EditorProps): VNode {
   const [showsSettings, setShowsSettings] = useState(false);
   const isChanged = draft !== props.original;
   const existing = allPanels(draft.panels).find(({ id }) => id === panel?.id);
-  const isUnsaved = isChanged || (panel !== null && panel !== firstPanel);
+  const before = existing ?? newPanel(draft.panels, NEW_PANEL);
+
+  // The grid hands out its panels with their gaps closed.
+  const isPanelChanged = panel !== null && !isSameJson({ ...panel, gridPos: before.gridPos }, before);
+  const isUnsaved = isChanged || isPanelChanged;
   useLeaveWarning(isUnsaved);
   useLayoutEffect(() => {
     const work: UnsavedDashboard = { baseVersion: base.version, draft, panel };
     return isUnsaved ? offerUnsavedWork(`dashboard ${base.uid}`, work) : undefined;
   }, [isUnsaved, draft, panel]);
 
+  useRevealNewPanel(draft.panels);
+
   const setPanels = (panels: Panel[]) => change({ ...draft, panels });
   const applyPanel = (changed: Panel) => {
-    if (changed !== existing) setPanels((existing ? replacePanel : addPanel)(draft.panels, changed));
+    if (!existing) setPanels(addPanel(draft.panels, changed));
+    else if (isPanelChanged) setPanels(replacePanel(draft.panels, { ...changed, gridPos: existing.gridPos }));
     setPanel(null);
   };
-  const closePanel = () => setPanel(null);
+  const cancelPanel = () =>
+    confirmDiscard(isPanelChanged && "This panel has changes that are not applied.", () => setPanel(null));
   if (panel)
-    return <PanelEditor {...{ panel, environment }} onChange={setPanel} onApply={applyPanel} onCancel={closePanel} />;
+    return (
+      <PanelEditor
+        {...{ panel, before, environment }}
+        onChange={setPanel}
+        onApply={applyPanel}
+        onCancel={cancelPanel}
+      />
+    );
 
   const addRow = () => setPanels(addPanel(draft.panels, newPanel(draft.panels, NEW_ROW)));
-  const save = () => openDialog(<SaveDialog {...props} isChanged={isChanged} />);
-  const cancel = () => (isChanged ? openDialog(<DiscardDialog onDiscard={() => setDraft(null)} />) : setDraft(null));
+  const save = () => openDialog(<SaveDialog {...props} />);
+  const cancel = () =>
+    confirmDiscard(isChanged && "The dashboard has changes that are not saved.", () => setDraft(null));
 
   const closeSettings = () => setShowsSettings(false);
   const content = () => {
@@ -104,7 +121,8 @@ export function Editor(props: EditorProps): VNode {
       </EditBar>
       {saved.version !== base.version && (
         <Notice tone="warn" role="status">
-          {saved.updated_by || "Somebody"} has saved version {saved.version} since you began editing.
+          {saved.updated_by || "Somebody"} has saved version {saved.version} since you began editing. Saving merges your
+          changes with it.
         </Notice>
       )}
       {content()}
@@ -125,6 +143,17 @@ function useUndo({ original, draft, setDraft }: EditorProps) {
   return { change, undo, canUndo: undoSteps.length > 0 };
 }
 
+/** A new panel or row goes to the end, which may be far below. */
+function useRevealNewPanel(panels: Panel[]): void {
+  const known = useRef(panels);
+  useEffect(() => {
+    const ids = new Set(allPanels(known.current).map(({ id }) => id));
+    const added = panels.find(({ id }) => !ids.has(id));
+    known.current = panels;
+    if (added) document.querySelector(`.grid-stack-item[data-id="${added.id}"]`)?.scrollIntoView({ block: "nearest" });
+  }, [panels]);
+}
+
 /** The button that led here is gone, so the bar takes the focus. */
 function EditBar({ children }: { children: VNode[] }): VNode {
   const bar = useRef<HTMLElement>(null);
@@ -137,12 +166,15 @@ function EditBar({ children }: { children: VNode[] }): VNode {
   );
 }
 
-function DiscardDialog({ onDiscard }: { onDiscard(): void }): VNode {
-  return (
-    <FormDialog title="Discard your changes?" verb="Discard" onSubmit={async () => onDiscard()}>
-      <p>The dashboard has changes that are not saved.</p>
-    </FormDialog>
-  );
+/** `loss` says what would be lost. Without one, nothing is asked. */
+function confirmDiscard(loss: string | false, discard: () => void): void {
+  if (!loss) discard();
+  else
+    openDialog(
+      <FormDialog title="Discard your changes?" verb="Discard" onSubmit={async () => discard()}>
+        <p>{loss}</p>
+      </FormDialog>,
+    );
 }
 
 /** Asks before a link, Back or closing the tab would drop the changes. */

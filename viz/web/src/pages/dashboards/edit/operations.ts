@@ -20,14 +20,16 @@ export function newPanel(panels: readonly Panel[], fields: Partial<Panel> = {}):
   return { type: "timeseries", gridPos: { x: 0, y: 0, ...NEW_PANEL_SIZE }, ...fields, id };
 }
 
-/** Puts a panel at the end of those above the first row, beside the last one if there is room. A row goes last. */
+/** Puts a panel or row at the end, a panel beside the last one if there is room. It never goes into a collapsed row. */
 export function addPanel(panels: readonly Panel[], panel: Panel): Panel[] {
   const sections = toSections(panels);
   if (panel.type === "row") return fromSections([...sections, { row: panel, panels: [] }]);
+  if (sections.at(-1)!.row?.collapsed) sections.push({ row: null, panels: [] });
 
-  const last = sections[0]!.panels.at(-1)?.gridPos;
+  const members = sections.at(-1)!.panels;
+  const last = members.at(-1)?.gridPos;
   const x = last && last.x + last.w + panel.gridPos.w <= COLUMN_COUNT ? last.x + last.w : 0;
-  sections[0]!.panels.push({ ...panel, gridPos: { ...panel.gridPos, x } });
+  members.push({ ...panel, gridPos: { ...panel.gridPos, x } });
   return fromSections(sections);
 }
 

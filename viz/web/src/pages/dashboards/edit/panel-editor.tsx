@@ -15,7 +15,7 @@ import { useDebounced } from "../../../ui/use-debounced";
 import { colorPicker } from "../pick-color";
 import { firstRepeat } from "../view/grid";
 import { JsonEditor } from "./json-editor";
-import { OptionFields, optionsOf } from "./option-field";
+import { firstProblem, OptionFields, optionsOf } from "./option-field";
 import { OverridesEditor } from "./overrides";
 import * as options from "./panel-options";
 import { Queries } from "./queries";
@@ -24,6 +24,8 @@ import { TransformationsEditor } from "./transformations";
 
 interface PanelEditorProps {
   panel: Panel;
+  /** The panel as it was when this editor opened. */
+  before: Panel;
   environment: PanelEnvironment;
   onChange(panel: Panel): void;
   onApply(panel: Panel): void;
@@ -34,7 +36,7 @@ const TABS = { queries: "Queries", transformations: "Transformations", overrides
 const TYPING_MS = 400;
 const UNIT = { label: "Unit", path: "fieldConfig.defaults.unit", choices: { "": "None", ...UNIT_CHOICES } };
 
-export function PanelEditor({ panel, environment, onChange, onApply, onCancel }: PanelEditorProps): VNode {
+export function PanelEditor({ panel, before, environment, onChange, onApply, onCancel }: PanelEditorProps): VNode {
   const [tab, setTab] = useState("queries");
   const preview = useDebounced(panel, TYPING_MS);
   const isStatic = usePanelModule(panel.type).module?.isStatic;
@@ -45,6 +47,9 @@ export function PanelEditor({ panel, environment, onChange, onApply, onCancel }:
     if (typeof json["type"] !== "string" || json["type"] === "row") throw new Error("The panel needs a type.");
     onChange({ ...upgradeDashboard({ panels: [json] }).panels[0]!, id: panel.id, gridPos: panel.gridPos });
   };
+  const [isRefused, setIsRefused] = useState(false);
+  const problem = firstProblem(options.TIME_OPTIONS, { before, after: panel });
+  const apply = () => (problem ? setIsRefused(true) : onApply(withSortedThresholds(panel, before)));
   const run = () => {
     environment.reloadCount.value += 1;
   };
@@ -55,9 +60,12 @@ export function PanelEditor({ panel, environment, onChange, onApply, onCancel }:
         <h2 ref={heading} tabIndex={-1}>
           Edit panel
         </h2>
+        <p class="form-error" role="alert">
+          {(isRefused && problem) || null}
+        </p>
         <Actions end>
           <Button onClick={onCancel}>Cancel</Button>
-          <Button variant="primary" onClick={() => onApply(withSortedThresholds(panel))}>
+          <Button variant="primary" onClick={apply}>
             Apply
           </Button>
         </Actions>
@@ -77,7 +85,7 @@ export function PanelEditor({ panel, environment, onChange, onApply, onCancel }:
         {tab === "overrides" && !isStatic && <OverridesEditor {...{ panel, environment, onChange }} />}
         {tab !== "json" && isStatic && <Hint>This type of panel has no queries.</Hint>}
         {tab === "queries" && !isStatic && (
-          <Queries panel={panel} scope={environment.variables.scope()} onChange={onChange} onRun={run} />
+          <Queries panel={panel} variables={environment.variables} onChange={onChange} onRun={run} />
         )}
       </div>
       <Options panel={panel} environment={environment} onChange={onChange} />
@@ -85,15 +93,24 @@ export function PanelEditor({ panel, environment, onChange, onApply, onCancel }:
   );
 }
 
-function Options({ panel, environment, onChange }: Omit<PanelEditorProps, "onApply" | "onCancel">): VNode {
+function Options({
+  panel,
+  environment,
+  onChange,
+}: Pick<PanelEditorProps, "panel" | "environment" | "onChange">): VNode {
   const { module } = usePanelModule(panel.type);
   const current = Object.entries(PANEL_TYPES).filter(([, { isCurrent }]) => isCurrent);
   const isCurrent = current.some(([type]) => type === panel.type);
   const hasValues = isCurrent && !module?.isStatic && panel.type !== "logs";
   const fields = { object: panel, onChange };
 
-  // The options of one type mean nothing to another. Units and thresholds of an old type are converted first.
-  const setType = (type: string) => onChange({ ...(module?.upgrade?.(panel) ?? panel), type, options: {} });
+  // Trying another type and going back loses nothing. Units and thresholds of an old type are converted first.
+  const optionsByType = useRef(new Map<string, Panel["options"]>()).current;
+  const setType = (type: string) => {
+    const upgraded = module?.upgrade?.(panel) ?? panel;
+    optionsByType.set(panel.type, panel.options);
+    onChange(options.withType(upgraded, type, optionsByType.get(type)));
+  };
   return (
     <div class="sheet option-groups">
       <Group title="Panel">

@@ -1,6 +1,9 @@
 // The panel options that have a control in the editor. Any other can be set in the panel's JSON.
 
+import type { Panel } from "../../../dashboards/model";
 import type { VariableSet } from "../../../dashboards/variables";
+import { checkOwnRange, checkShift, checkStep } from "./checks";
+import { valueAt, withValue } from "./operations";
 import type { OptionSpec } from "./option-field";
 
 const CUSTOM = "fieldConfig.defaults.custom";
@@ -60,15 +63,28 @@ export const VALUE_OPTIONS: OptionSpec[] = [
 ];
 
 export const TIME_OPTIONS: OptionSpec[] = [
-  { label: "Minimum step", path: "interval", help: "For example: 1m" },
-  { label: "Own time range", path: "timeFrom", help: "For example: 24h" },
-  { label: "Time shift", path: "timeShift", help: "For example: 1d" },
+  { label: "Minimum step", path: "interval", help: "For example: 1m", check: checkStep },
+  { label: "Own time range", path: "timeFrom", help: "For example: 24h", check: checkOwnRange },
+  { label: "Time shift", path: "timeShift", help: "For example: 1d", check: checkShift },
 ];
 
 export const REPEAT_OPTIONS: OptionSpec[] = [
   { label: "Direction", path: "repeatDirection", fallback: "h", choices: { h: "Horizontal", v: "Vertical" } },
   { label: "Panels per line", path: "maxPerRow", kind: "number", fallback: "4" },
 ];
+
+/** The options of one type mean nothing to another, except those that the editor offers for both. */
+export function withType(panel: Panel, type: string, options: Panel["options"] = {}): Panel {
+  const isShared = ({ path, types = [] }: OptionSpec) =>
+    path.startsWith("options.") &&
+    types.includes(panel.type) &&
+    types.includes(type) &&
+    valueAt(panel, path) !== undefined;
+  return DISPLAY_OPTIONS.filter(isShared).reduce(
+    (changed: Panel, { path }) => withValue(changed, path, valueAt(panel, path)),
+    { ...panel, type, options },
+  );
+}
 
 export function repeatOption(variables: VariableSet): OptionSpec {
   const names = variables.list.value.map(({ definition: { name } }) => [name, `$${name}`]);

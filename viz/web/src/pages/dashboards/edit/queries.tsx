@@ -1,21 +1,24 @@
 // The queries of a panel, in the panel editor.
 
 import type { VNode } from "preact";
-import type { Panel, Target } from "../../../dashboards/model";
+import { asText } from "../../../dashboards/json";
+import type { Panel, Target, Variable } from "../../../dashboards/model";
 import { type Language, languageOf, sourceType } from "../../../dashboards/queries/data-sources";
-import type { VariableScope } from "../../../dashboards/variables";
+import type { VariableSet } from "../../../dashboards/variables";
 import { Actions, Button, Switch } from "../../../ui/button";
 import { FieldRow, SelectField } from "../../../ui/field";
 import { QueryEditor } from "../../../ui/query-editor";
+import { Hint } from "../../../ui/status";
 import { useExpanded } from "../../../ui/use-expanded";
 import { Builder } from "../../explore/builder";
-import { DATA_SOURCES } from "../languages";
+import { DATA_SOURCES, panelSource } from "../languages";
 import { OptionFields, type OptionSpec } from "./option-field";
+import { filterOf, hostFilter, withFilter, withRegexMatchers } from "./variable-uses";
 
 interface QueriesProps {
   panel: Panel;
   onChange(panel: Panel): void;
-  scope: VariableScope;
+  variables: VariableSet;
   onRun(): void;
 }
 
@@ -25,21 +28,24 @@ const LEGEND: OptionSpec = { label: "Legend", path: "legendFormat", fallback: "{
 const FORMAT: OptionSpec = { label: "Format", path: "format", fallback: "time_series", choices: FORMATS };
 const REF_IDS = [..."ABCDEFGHIJKLMNOPQRSTUVWXYZ"];
 
-export function Queries({ panel, scope, onChange, onRun }: QueriesProps): VNode {
+export function Queries({ panel, variables, onChange, onRun }: QueriesProps): VNode {
+  const scope = variables.scope();
+  const definitions = variables.list.value.map(({ definition }) => definition);
   const targets = panel.targets ?? [];
+  const host = hostFilter(definitions);
   const builders = useExpanded();
   const freeId = REF_IDS.find((id) => targets.every(({ refId }) => refId !== id));
   const targetLanguage = ({ datasource, expr }: Target) =>
     languageOf(sourceType([datasource, panel.datasource], scope), String(expr ?? ""));
   const setTargets = (next: Target[]) => onChange({ ...panel, targets: next });
 
-  // Grafana takes a query's own data source only in a panel that is marked as mixed.
+  const addQuery = () => setTargets([...targets, { refId: freeId!, expr: "" }]);
+
   const setLanguage = (changed: Target, language: Language) => {
     const languages = targets.map((target) => (target === changed ? language : targetLanguage(target)));
-    const isMixed = new Set(languages).size > 1;
     onChange({
       ...panel,
-      datasource: isMixed ? { type: "datasource", uid: "-- Mixed --" } : DATA_SOURCES[language],
+      datasource: panelSource(languages),
       targets: targets.map((target, index) => ({ ...target, datasource: DATA_SOURCES[languages[index]!] })),
     });
   };
@@ -68,7 +74,12 @@ export function Queries({ panel, scope, onChange, onRun }: QueriesProps): VNode 
               </Button>
             </div>
             {language === "promql" && builders.has(name) && (
-              <Builder text={target.expr ?? ""} onChange={(expr) => replace({ ...target, expr })} />
+              <Builder
+                text={target.expr ?? ""}
+                onChange={(expr) => replace({ ...target, expr: withRegexMatchers(expr, definitions) })}
+                variables={definitions.map((variable) => `$${variable.name}`)}
+                firstMatchers={host ? [{ name: host.label, operator: host.operator, value: host.value }] : []}
+              />
             )}
             <QueryEditor
               label={`Query ${name}`}
@@ -76,6 +87,12 @@ export function Queries({ panel, scope, onChange, onRun }: QueriesProps): VNode 
               value={target.expr ?? ""}
               onChange={(expr) => replace({ ...target, expr })}
               onRun={onRun}
+            />
+            <VariableOffers
+              expr={asText(target.expr)}
+              language={language}
+              variables={definitions}
+              onChange={(expr) => replace({ ...target, expr })}
             />
             <FieldRow wide>
               <SelectField
@@ -94,9 +111,48 @@ export function Queries({ panel, scope, onChange, onRun }: QueriesProps): VNode 
         );
       })}
       <Actions>
-        {freeId && <Button onClick={() => setTargets([...targets, { refId: freeId, expr: "" }])}>Add query</Button>}
+        {freeId && <Button onClick={addQuery}>Add query</Button>}
+        {targets.length > 1 && (
+          <Switch
+            label="Name the query in the legend"
+            isOn={Boolean(panel.namesQueries)}
+            onToggle={() => onChange({ ...panel, namesQueries: !panel.namesQueries })}
+          />
+        )}
       </Actions>
     </div>
+  );
+}
+
+interface VariableOffersProps {
+  expr: string;
+  language: Language;
+  variables: Variable[];
+  onChange(expr: string): void;
+}
+
+/** Buttons that make a typed query follow the dashboard's variables. */
+function VariableOffers({ expr, language, variables, onChange }: VariableOffersProps): VNode | null {
+  const matchingSeveral = withRegexMatchers(expr, variables);
+  if (matchingSeveral !== expr)
+    return (
+      <div class="controls">
+        <Hint>This query finds nothing once a variable has several values.</Hint>
+        <Button onClick={() => onChange(matchingSeveral)}>Match several values</Button>
+      </div>
+    );
+
+  const filters = variables.flatMap((variable) => filterOf(variable) ?? []);
+  const missing = filters.filter((filter) => withFilter(expr, language, filter) !== expr);
+  if (missing.length === 0) return null;
+  return (
+    <Actions>
+      {missing.map((filter) => (
+        <Button key={filter.value} onClick={() => onChange(withFilter(expr, language, filter))}>
+          Filter by {filter.value}
+        </Button>
+      ))}
+    </Actions>
   );
 }
 

@@ -1,51 +1,76 @@
-// Saves the draft of a dashboard. If somebody else has saved meanwhile, it asks before overwriting their version.
+// Saves the draft of a dashboard. If it conflicts with somebody else's save, the user chooses what happens.
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { Dashboard } from "../../../dashboards/model";
 import { Switch } from "../../../ui/button";
 import { FormDialog } from "../../../ui/dialog";
-import { TextField } from "../../../ui/field";
+import { type Binding, TextField } from "../../../ui/field";
 import { useKeptFields } from "../../../ui/kept-fields";
+import { Notice } from "../../../ui/status";
 import { shortTime } from "../../../ui/text";
 import { toast } from "../../../ui/toast";
-import { hasStatus, loadDashboard, saveDashboard } from "../api";
+import { dashboardLink, requireTitle, saveDashboard } from "../api";
 import { FolderField } from "../folder-field";
 import type { EditorProps } from "./editor";
+import { firstProblem } from "./option-field";
+import { type SaveConflict, saveEdit } from "./save";
+import { GENERAL_SETTINGS } from "./settings";
 
-interface SaveDialogProps extends EditorProps {
-  isChanged: boolean;
-}
+const RESOLUTIONS = {
+  copy: { verb: "Save a copy", label: "Save my version as a copy", help: "The dashboard stays as they saved it." },
+  overwrite: {
+    verb: "Overwrite",
+    label: "Overwrite their changes to these",
+    help: "Their other changes are kept, and their version stays in the history.",
+  },
+};
+const CONFLICTS_SHOWN_MAX = 5;
 
-export function SaveDialog(props: SaveDialogProps): VNode {
-  const { base, draft, isChanged, setDraft, reload } = props;
+export function SaveDialog(props: EditorProps): VNode {
+  const { base, original, setDraft, reload } = props;
   const { values, bind } = useKeptFields(`version of ${base.uid}`, { folder: base.folder, message: "" });
   const [savesDefaults, setSavesDefaults] = useState(false);
-  const [baseVersion, setBaseVersion] = useState(base.version);
+  const [conflict, setConflict] = useState<SaveConflict | null>(null);
+  const [copyTitle, setCopyTitle] = useState(`${props.draft.title} (copy)`);
+
+  // Nothing is chosen at first, so that a second Enter or click cannot decide.
+  const [resolution, setResolution] = useState<keyof typeof RESOLUTIONS | "">("");
+
+  const saveCopy = async (draft: Dashboard) => {
+    const dashboard = { ...draft, uid: undefined, title: requireTitle(copyTitle, "Title of the copy") };
+    const { uid } = await saveDashboard({ dashboard, ...values });
+    setDraft(null);
+
+    // The editor must be gone first, or it would warn of unsaved changes.
+    setTimeout(() => location.assign(dashboardLink(uid)));
+  };
 
   const save = async () => {
-    // The draft has been upgraded. Without changes, the dashboard stays exactly as it was imported.
-    const edited = savesDefaults ? withCurrentDefaults(props) : draft;
-    const dashboard = { ...(isChanged || savesDefaults ? edited : (base.dashboard as object)), uid: base.uid };
-    try {
-      const { version } = await saveDashboard({ dashboard, ...values, base_version: baseVersion });
-      await reload();
-      toast(`Saved version ${version}.`);
-      setDraft(null);
-    } catch (error) {
-      const newest = hasStatus(error, 409) ? await loadDashboard(base.uid, null) : null;
-      if (!newest || newest.version === baseVersion) throw error;
+    const problem = firstProblem(GENERAL_SETTINGS, { before: original, after: props.draft });
+    if (problem) throw new Error(`Settings › ${problem}`);
 
-      // Overwriting is allowed only for the version that the message names.
-      setBaseVersion(newest.version);
-      throw new Error(
-        `${newest.updated_by || "Somebody"} saved version ${newest.version} at ${shortTime(newest.updated_ms)}, after you began editing. Overwrite replaces those changes with yours. They stay in the version history.`,
-      );
+    const draft = savesDefaults ? withCurrentDefaults(props) : props.draft;
+    if (conflict && !resolution) throw new Error(describeConflict(conflict));
+    if (resolution === "copy") return saveCopy(draft);
+
+    const folder = values.folder === base.folder ? undefined : values.folder;
+    const overwrittenVersion = conflict?.newest.version;
+    const outcome = await saveEdit({ base, draft, message: values.message, folder, overwrittenVersion });
+    if ("conflicts" in outcome) {
+      setConflict(outcome);
+      setResolution("");
+      throw new Error(describeConflict(outcome));
     }
+
+    await reload();
+    const { version, mergedWith } = outcome;
+    toast(`Saved version ${version}${mergedWith ? `, merged with version ${mergedWith.version}` : ""}.`);
+    setDraft(null);
   };
 
   return (
-    <FormDialog title="Save dashboard" verb={baseVersion === base.version ? "Save" : "Overwrite"} onSubmit={save}>
+    <FormDialog title="Save dashboard" verb={resolution ? RESOLUTIONS[resolution].verb : "Save"} onSubmit={save}>
       <TextField label="What changed" help="Optional. It appears in the version history." {...bind("message")} />
       <FolderField {...bind("folder")} />
       <div>
@@ -55,8 +80,46 @@ export function SaveDialog(props: SaveDialogProps): VNode {
           onToggle={() => setSavesDefaults(!savesDefaults)}
         />
       </div>
+      {conflict && (
+        <Resolutions
+          conflicts={conflict.conflicts}
+          value={resolution}
+          onValue={(chosen) => setResolution(chosen as typeof resolution)}
+        />
+      )}
+      {resolution === "copy" && (
+        <TextField label="Title of the copy" required value={copyTitle} onValue={setCopyTitle} />
+      )}
     </FormDialog>
   );
+}
+
+function Resolutions({ conflicts, value, onValue }: Binding & { conflicts: string[] }): VNode {
+  const shown = conflicts.slice(0, CONFLICTS_SHOWN_MAX).join(", ");
+  const moreCount = conflicts.length - CONFLICTS_SHOWN_MAX;
+  return (
+    <>
+      <Notice tone="warn">
+        You have both changed {shown}
+        {moreCount > 0 && ` and ${moreCount} more`}.
+      </Notice>
+      <div class="choice-list" role="radiogroup" aria-label="How to save">
+        {Object.entries(RESOLUTIONS).map(([name, { label, help }]) => (
+          <label key={name}>
+            <input type="radio" name="resolution" checked={name === value} onInput={() => onValue(name)} />
+            <span>
+              {label} <span class="hint">{help}</span>
+            </span>
+          </label>
+        ))}
+      </div>
+    </>
+  );
+}
+
+function describeConflict({ newest }: SaveConflict): string {
+  const saved = `saved version ${newest.version} at ${shortTime(newest.updated_ms)}`;
+  return `${newest.updated_by || "Somebody"} ${saved}, after you began editing. Choose how to save.`;
 }
 
 function withCurrentDefaults({ draft, time: { from, to, refresh }, environment }: EditorProps): Dashboard {
@@ -68,6 +131,6 @@ function withCurrentDefaults({ draft, time: { from, to, refresh }, environment }
 
   // The model has dates where the URL has milliseconds.
   const stored = (text: string) => (/^\d+$/.test(text) ? new Date(Number(text)).toISOString() : text);
-  const time = { from: stored(from), to: stored(to) };
+  const time = { ...draft.time, from: stored(from), to: stored(to) };
   return { ...draft, time, refresh: refresh === "off" ? "" : refresh, templating: { ...draft.templating, list } };
 }

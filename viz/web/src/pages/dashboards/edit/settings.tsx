@@ -8,6 +8,7 @@ import type { VariableSet } from "../../../dashboards/variables";
 import { Actions, Button } from "../../../ui/button";
 import { RadioGroup } from "../../../ui/field";
 import { DEFAULT_TIME, REFRESH_CHOICES } from "../view/time";
+import { checkOrder, checkTime, checkTitle, checkZone } from "./checks";
 import { JsonEditor } from "./json-editor";
 import { withValue } from "./operations";
 import { OptionFields, type OptionSpec } from "./option-field";
@@ -22,20 +23,25 @@ interface SettingsProps {
 
 const TABS = { general: "General", variables: "Variables", json: "JSON" };
 const INTERVALS = Object.fromEntries(REFRESH_CHOICES.slice(1).map((interval) => [interval, interval]));
-const GENERAL: OptionSpec[] = [
-  { label: "Title", path: "title" },
+export const GENERAL_SETTINGS: OptionSpec[] = [
+  { label: "Title", path: "title", check: checkTitle },
   { label: "Description", path: "description" },
   { label: "Tags", path: "tags", kind: "list", help: "Comma-separated." },
-  { label: "Default start", path: "time.from", fallback: DEFAULT_TIME.from },
-  { label: "Default end", path: "time.to", fallback: DEFAULT_TIME.to },
-  { label: "Time zone", path: "timezone", fallback: "browser", help: "For example: utc or Europe/Berlin" },
+  { label: "Default start", path: "time.from", fallback: DEFAULT_TIME.from, check: checkStart },
+  { label: "Default end", path: "time.to", fallback: DEFAULT_TIME.to, check: checkTime },
+  {
+    label: "Time zone",
+    path: "timezone",
+    fallback: "browser",
+    help: "For example: utc or Europe/Berlin",
+    check: checkZone,
+  },
   { label: "Default refresh interval", path: "refresh", choices: { "": "Off", ...INTERVALS } },
 ];
 
 export function Settings({ dashboard, variables, onChange, onClose }: SettingsProps): VNode {
   const [tab, setTab] = useState("general");
   const applyJson = (json: JsonObject) => onChange(withValue(upgradeDashboard(json), "uid", dashboard.uid));
-  const general = { ...dashboard, refresh: dashboard.refresh || "" };
 
   return (
     <div class="dashboard-settings column">
@@ -47,16 +53,14 @@ export function Settings({ dashboard, variables, onChange, onClose }: SettingsPr
       </div>
       <RadioGroup label="Kind of settings" value={tab} onValue={setTab} choices={TABS} />
       <div class="sheet padded column">
-        {tab === "general" && <OptionFields specs={GENERAL} object={general} onChange={onChange} />}
-        {tab === "variables" && (
-          <VariablesEditor
-            list={dashboard.templating?.list ?? []}
-            variables={variables}
-            onChange={(list) => onChange(withValue(dashboard, "templating.list", list))}
-          />
-        )}
+        {tab === "general" && <OptionFields specs={GENERAL_SETTINGS} object={dashboard} onChange={onChange} />}
+        {tab === "variables" && <VariablesEditor {...{ dashboard, variables, onChange }} />}
         {tab === "json" && <JsonEditor label="Dashboard JSON" value={dashboard} onChange={applyJson} />}
       </div>
     </div>
   );
+}
+
+function checkStart(text: string, dashboard: JsonObject): string {
+  return checkTime(text) || checkOrder(text || DEFAULT_TIME.from, (dashboard as Dashboard).time?.to || DEFAULT_TIME.to);
 }

@@ -1,6 +1,8 @@
 // The editor of a panel's thresholds: a base colour, and the values from which other colours apply.
 
 import type { VNode } from "preact";
+import { DEFAULT_THRESHOLDS } from "../../../charts/fields/apply";
+import { isSameJson } from "../../../dashboards/json";
 import type { FieldConfig, Panel } from "../../../dashboards/model";
 import { Actions, Button } from "../../../ui/button";
 import { FieldRow, SelectField } from "../../../ui/field";
@@ -13,7 +15,8 @@ type Step = NonNullable<NonNullable<FieldConfig["thresholds"]>["steps"]>[number]
 const BASE: Step = { value: null, color: "green" };
 
 export function ThresholdsEditor({ panel, onChange }: { panel: Panel; onChange(panel: Panel): void }): VNode {
-  const thresholds = panel.fieldConfig?.defaults?.thresholds;
+  // A panel without thresholds is drawn with Grafana's, so those are shown.
+  const { thresholds } = { thresholds: DEFAULT_THRESHOLDS, ...panel.fieldConfig?.defaults } as FieldConfig;
   const steps = Array.isArray(thresholds?.steps) && thresholds.steps.length > 0 ? thresholds.steps : [BASE];
   const setSteps = (next: Step[]) =>
     onChange(withValue(panel, "fieldConfig.defaults.thresholds", { mode: "absolute", ...thresholds, steps: next }));
@@ -57,9 +60,10 @@ export function ThresholdsEditor({ panel, onChange }: { panel: Panel; onChange(p
 }
 
 /** The model wants ascending steps. They are sorted only now, since rows must not move while somebody types. */
-export function withSortedThresholds(panel: Panel): Panel {
+export function withSortedThresholds(panel: Panel, before: Panel): Panel {
   const steps = panel.fieldConfig?.defaults?.thresholds?.steps;
-  if (!Array.isArray(steps) || steps.length < 2) return panel;
+  const isEdited = !isSameJson(steps, before.fieldConfig?.defaults?.thresholds?.steps);
+  if (!isEdited || !Array.isArray(steps) || steps.length < 2) return panel;
   const upper = steps.slice(1).filter((step) => typeof step?.value === "number");
   upper.sort((a, b) => a.value! - b.value!);
   return withValue(panel, "fieldConfig.defaults.thresholds.steps", [steps[0], ...upper]);

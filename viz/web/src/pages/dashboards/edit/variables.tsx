@@ -2,22 +2,24 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import type { Variable } from "../../../dashboards/model";
+import { currentQuery, replaceQuery } from "../../../app/router";
+import type { Dashboard, Variable } from "../../../dashboards/model";
 import type { Language } from "../../../dashboards/queries/data-sources";
-import type { VariableSet } from "../../../dashboards/variables";
-import { Actions, Button } from "../../../ui/button";
+import { queryText, type VariableSet } from "../../../dashboards/variables";
+import { Actions, Button, Switch } from "../../../ui/button";
 import { FormDialog, openDialog } from "../../../ui/dialog";
 import { SelectField, TextField } from "../../../ui/field";
 import { counted } from "../../../ui/format";
 import { Hint } from "../../../ui/status";
 import { DATA_SOURCES } from "../languages";
-import { valueAt } from "./operations";
+import { valueAt, withValue } from "./operations";
 import { OptionFields, type OptionSpec } from "./option-field";
+import { filterOf, hostFilter, hostVariable, type VariableChange, withVariable } from "./variable-uses";
 
 interface VariablesEditorProps {
-  list: Variable[];
+  dashboard: Dashboard;
   variables: VariableSet;
-  onChange(list: Variable[]): void;
+  onChange(dashboard: Dashboard): void;
 }
 
 const PREVIEW_COUNT = 8;
@@ -55,14 +57,20 @@ const DETAILS: OptionSpec[] = [
   { label: "Offer All", path: "includeAll", kind: "switch", types: LISTS },
 ];
 
-export function VariablesEditor({ list, variables, onChange }: VariablesEditorProps): VNode {
-  const edit = (variable: Variable, index: number) => {
-    const takenNames = list.filter((other) => other !== variable).map(({ name }) => name);
-    const apply = (next: Variable) => onChange([...list.slice(0, index), next, ...list.slice(index + 1)]);
-    openDialog(<VariableDialog variable={variable} takenNames={takenNames} onApply={apply} />);
+export function VariablesEditor({ dashboard, variables, onChange }: VariablesEditorProps): VNode {
+  const list = dashboard.templating?.list ?? [];
+  const setList = (next: Variable[]) => onChange(withValue(dashboard, "templating.list", next));
+  const edit = (first: VariableChange) => {
+    const takenNames = list.filter((other) => other !== first.variable).map(({ name }) => name);
+    const apply = (change: VariableChange) => {
+      onChange(withVariable(dashboard, change, variables.scope()));
+      keepSelection(first.variable.name, change.variable.name);
+    };
+    openDialog(<VariableDialog first={first} takenNames={takenNames} onApply={apply} />);
   };
+  const add = (variable: Variable, filtersPanels: boolean) => edit({ index: list.length, variable, filtersPanels });
   const moveUp = (index: number) =>
-    onChange([...list.slice(0, index - 1), list[index]!, list[index - 1]!, ...list.slice(index + 1)]);
+    setList([...list.slice(0, index - 1), list[index]!, list[index - 1]!, ...list.slice(index + 1)]);
 
   return (
     <>
@@ -82,12 +90,15 @@ export function VariablesEditor({ list, variables, onChange }: VariablesEditorPr
                   Move up
                 </Button>
               )}
-              <Button aria-label={`Edit ${variable.name}`} onClick={() => edit(variable, index)}>
+              <Button
+                aria-label={`Edit ${variable.name}`}
+                onClick={() => edit({ index, variable, filtersPanels: false })}
+              >
                 Edit
               </Button>
               <Button
                 aria-label={`Remove ${variable.name}`}
-                onClick={() => onChange(list.filter((it) => it !== variable))}
+                onClick={() => setList(list.filter((it) => it !== variable))}
               >
                 Remove
               </Button>
@@ -96,12 +107,19 @@ export function VariablesEditor({ list, variables, onChange }: VariablesEditorPr
         ))}
       </ul>
       <Actions>
-        <Button onClick={() => edit({ name: "", type: "query", refresh: 1, sort: 1 }, list.length)}>
-          Add variable
-        </Button>
+        {!hostFilter(list) && <Button onClick={() => add(hostVariable(), true)}>Add host variable</Button>}
+        <Button onClick={() => add({ name: "", type: "query", refresh: 1, sort: 1 }, false)}>Add variable</Button>
       </Actions>
     </>
   );
+}
+
+/** The URL has the chosen values under the variable's name. The old name stays there, for Undo and Cancel. */
+function keepSelection(from: string, to: string): void {
+  const values = currentQuery().getAll(`var-${from}`);
+  if (from === to || values.length === 0) return;
+  const others = [...currentQuery()].filter(([name]) => name !== `var-${to}`);
+  replaceQuery(new URLSearchParams([...others, ...values.map((value) => [`var-${to}`, value])]));
 }
 
 function describe({ name, type }: Variable, variables: VariableSet): string {
@@ -112,24 +130,30 @@ function describe({ name, type }: Variable, variables: VariableSet): string {
 }
 
 interface VariableDialogProps {
-  variable: Variable;
+  first: VariableChange;
   takenNames: string[];
-  onApply(variable: Variable): void;
+  onApply(change: VariableChange): void;
 }
 
-function VariableDialog({ variable, takenNames, onApply }: VariableDialogProps): VNode {
-  const [draft, setDraft] = useState(variable);
-  const query =
-    typeof draft["query"] === "string" ? draft["query"] : (valueAt(draft, "query.query") ?? draft["definition"]);
+function VariableDialog({ first, takenNames, onApply }: VariableDialogProps): VNode {
+  const [draft, setDraft] = useState(first.variable);
+  const [filtersPanels, setFiltersPanels] = useState(first.filtersPanels);
   const queryField = QUERY_FIELDS[draft.type];
+  const filter = filterOf(draft);
 
-  // The saved options and selection came from the former query.
-  const setQuery = (text: string) => setDraft({ ...draft, query: text, definition: text, options: [], current: {} });
+  const setQuery = (text: string) => {
+    const path = typeof valueAt(draft, "query.query") === "string" ? "query.query" : "query";
+
+    // The saved options came from the former query. A saved choice that the new one lacks is dropped on loading.
+    const current = draft.type === "textbox" || draft.type === "constant" ? { current: {} } : {};
+    setDraft({ ...withValue(draft, path, text), definition: text, options: [], ...current });
+  };
   const submit = async () => {
-    if (!/^(?!__)\w+$/.test(draft.name ?? ""))
-      throw new Error("A name has letters, digits and _, and does not start with __.");
-    if (takenNames.includes(draft.name)) throw new Error(`There is already a variable named ${draft.name}.`);
-    onApply(draft);
+    const isNewName = draft.name !== first.variable.name || !draft.name;
+    if (isNewName && !/^(?!__)\w+$/.test(draft.name ?? ""))
+      throw new Error("Name: Use letters, digits and _, and do not start with __.");
+    if (takenNames.includes(draft.name)) throw new Error(`Name: There is already a variable named ${draft.name}.`);
+    onApply({ index: first.index, variable: draft, filtersPanels });
   };
 
   return (
@@ -143,8 +167,15 @@ function VariableDialog({ variable, takenNames, onApply }: VariableDialogProps):
           onValue={(language) => setDraft({ ...draft, datasource: DATA_SOURCES[language as Language] })}
         />
       )}
-      {queryField && <TextField {...queryField} code value={String(query ?? "")} onValue={setQuery} />}
+      {queryField && <TextField {...queryField} code value={queryText(draft)} onValue={setQuery} />}
       <OptionFields specs={DETAILS} object={draft} onChange={setDraft} />
+      {filter && (
+        <Switch
+          label={`Filter the queries of all panels by ${filter.label}`}
+          isOn={filtersPanels}
+          onToggle={() => setFiltersPanels(!filtersPanels)}
+        />
+      )}
     </FormDialog>
   );
 }

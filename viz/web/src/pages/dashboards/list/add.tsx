@@ -1,16 +1,20 @@
 // The page that adds queries to a dashboard, as a panel. `addPanelLink` leads here.
 
 import type { VNode } from "preact";
+import { useState } from "preact/hooks";
 import { useQuery } from "../../../api/query";
 import type { PageProps } from "../../../app/router";
+import { isSameJson } from "../../../dashboards/json";
+import type { Dashboard, Panel } from "../../../dashboards/model";
 import { upgradeDashboard } from "../../../dashboards/upgrade";
-import { Actions, Button } from "../../../ui/button";
+import { Actions, Button, Switch } from "../../../ui/button";
 import { SelectField, TextField, useFields } from "../../../ui/field";
 import { Form, FormError, useSubmission } from "../../../ui/form";
 import { Page } from "../../../ui/page";
 import { isLogQuery } from "../../../ui/query-editor/tokens";
 import { QueryView } from "../../../ui/query-view";
 import { EmptyState } from "../../../ui/status";
+import { toast } from "../../../ui/toast";
 import { offerOf, type PanelOffer } from "../add-link";
 import {
   type DashboardListing,
@@ -18,14 +22,18 @@ import {
   emptyDashboard,
   listDashboards,
   loadDashboard,
+  requireTitle,
   saveDashboard,
 } from "../api";
 import { addPanel, newPanel } from "../edit/operations";
+import { saveEdit } from "../edit/save";
+import { filterPanel, hostFilter } from "../edit/variable-uses";
 import { proposeTitle } from "../query-meaning";
 import { queryPanel } from "../query-panel";
 
 const SERIES_TYPES = { timeseries: "Time series", stat: "Stat", gauge: "Gauge", bargauge: "Bar gauge", table: "Table" };
 const LINE_TYPES = { logs: "Logs", table: "Table" };
+const MESSAGE = "Added a panel";
 
 export default function AddPanelPage({ query }: PageProps): VNode {
   const listing = useQuery(listDashboards, [], { retryMs: 3000 });
@@ -56,14 +64,19 @@ function AddForm({ listing, offer }: { listing: DashboardListing; offer: Require
   const type = Object.hasOwn(types, offer.type) ? offer.type : Object.keys(types)[0]!;
   const { values, bind } = useFields({ uid: "", name: "", title: offer.title || proposeTitle(queries), type });
 
-  const submission = useSubmission(async () => {
-    const saved = values.uid ? await loadDashboard(values.uid, null) : null;
-    const before = upgradeDashboard(saved?.dashboard ?? emptyDashboard(values.name.trim()));
-    const panel = newPanel(before.panels, { ...queryPanel(values.type, queries), title: values.title });
+  const [followsHost, setFollowsHost] = useState(true);
+  const offered = { ...queryPanel(values.type, queries), title: values.title };
+  const chosen = useQuery(
+    async (signal) => (values.uid ? loadDashboard(values.uid, null, signal) : null),
+    [values.uid],
+  ).data;
+  const host = chosen?.uid === values.uid ? hostFilter(upgradeDashboard(chosen.dashboard).templating!.list) : undefined;
 
-    const dashboard = { ...before, ...(saved && { uid: saved.uid }), panels: addPanel(before.panels, panel) };
-    const base = saved && { base_version: saved.version };
-    location.hash = dashboardLink((await saveDashboard({ dashboard, ...base, message: "Added a panel" })).uid);
+  const submission = useSubmission(async () => {
+    const { uid } = values;
+    const panel = host && followsHost ? filterPanel(offered, host) : offered;
+    location.hash = dashboardLink(await (uid ? addTo(uid, panel) : createWith(values.name, panel)));
+    if (uid) toast("Added the panel at the end.");
   });
 
   const editable = listing.dashboards.filter((dashboard) => !dashboard.is_provisioned);
@@ -79,6 +92,11 @@ function AddForm({ listing, offer }: { listing: DashboardListing; offer: Require
       {!values.uid && <TextField label="Dashboard title" required {...bind("name")} />}
       <TextField label="Panel title" {...bind("title")} />
       <SelectField label="Type" choices={types} {...bind("type")} />
+      {host && !isSameJson(filterPanel(offered, host), offered) && (
+        <div>
+          <Switch label={`Filter by ${host.value}`} isOn={followsHost} onToggle={() => setFollowsHost(!followsHost)} />
+        </div>
+      )}
       <FormError submission={submission} />
       <Actions end>
         <Button type="submit" variant="primary">
@@ -87,4 +105,21 @@ function AddForm({ listing, offer }: { listing: DashboardListing; offer: Require
       </Actions>
     </Form>
   );
+}
+
+/** Returns the new dashboard's uid. */
+async function createWith(title: string, panel: Partial<Panel>): Promise<string> {
+  const dashboard = withPanel(upgradeDashboard(emptyDashboard(requireTitle(title, "Dashboard title"))), panel);
+  return (await saveDashboard({ dashboard, message: MESSAGE })).uid;
+}
+
+async function addTo(uid: string, panel: Partial<Panel>): Promise<string> {
+  const base = await loadDashboard(uid, null);
+  const outcome = await saveEdit({ base, draft: withPanel(upgradeDashboard(base.dashboard), panel), message: MESSAGE });
+  if ("conflicts" in outcome) throw new Error("The dashboard has just been changed. Add the panel again.");
+  return uid;
+}
+
+function withPanel(dashboard: Dashboard, panel: Partial<Panel>): Dashboard {
+  return { ...dashboard, panels: addPanel(dashboard.panels, newPanel(dashboard.panels, panel)) };
 }

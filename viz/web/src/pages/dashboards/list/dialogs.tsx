@@ -3,12 +3,13 @@
 import type { VNode } from "preact";
 import { useId, useState } from "preact/hooks";
 import { request } from "../../../api/client";
+import { Switch } from "../../../ui/button";
 import { FormDialog } from "../../../ui/dialog";
 import { TextArea, TextField } from "../../../ui/field";
 import { format } from "../../../ui/format";
 import { useKeptFields } from "../../../ui/kept-fields";
 import { errorSentence } from "../../../ui/text";
-import { dashboardLink, emptyDashboard, hasStatus, saveDashboard } from "../api";
+import { dashboardLink, emptyDashboard, hasStatus, requireTitle, saveDashboard } from "../api";
 import { FolderField } from "../folder-field";
 import { readTextFile } from "./text-file";
 
@@ -18,7 +19,10 @@ const FILE_BYTES_MAX = 16 * 1024 * 1024;
 export function NewDialog({ folder }: { folder: string }): VNode {
   const { values, bind } = useKeptFields("new dashboard", { title: "", folder });
   const create = async () => {
-    const { uid } = await saveDashboard({ dashboard: emptyDashboard(values.title.trim()), folder: values.folder });
+    const { uid } = await saveDashboard({
+      dashboard: emptyDashboard(requireTitle(values.title)),
+      folder: values.folder,
+    });
     location.hash = dashboardLink(uid, { edit: 1 });
   };
   return (
@@ -34,10 +38,11 @@ export function ImportDialog({ folder }: { folder: string }): VNode {
   const { values, bind } = useKeptFields("dashboard import", { text: "", folder });
   const [file, setFile] = useState<File | undefined>(undefined);
 
-  // The permission to overwrite holds only for the input that was refused.
-  const [refused, setRefused] = useState<File | string | null>(null);
+  // The permission to overwrite holds only for the input that was refused. A second Enter or click cannot give it.
+  const [refused, setRefused] = useState<{ input: File | string; mayOverwrite: boolean } | null>(null);
   const input = file ?? values.text;
-  const overwrite = refused === input;
+  const isRefused = refused?.input === input;
+  const overwrite = isRefused && refused.mayOverwrite;
 
   const submit = async () => {
     if (!file && !values.text.trim()) throw new Error("Choose a file, or paste the JSON.");
@@ -48,8 +53,8 @@ export function ImportDialog({ folder }: { folder: string }): VNode {
       location.hash = dashboardLink((await request("POST", "/api/strobe/v1/dashboards/import", { query, body })).uid);
     } catch (error) {
       if (!hasStatus(error, 409) || overwrite) throw error;
-      setRefused(input);
-      throw new Error(`${errorSentence(error)}\nOverwrite saves this file as its next version.`);
+      setRefused({ input, mayOverwrite: false });
+      throw new Error(`${errorSentence(error)}\nTo replace it, switch on "Save as its next version".`);
     }
   };
 
@@ -66,6 +71,15 @@ export function ImportDialog({ folder }: { folder: string }): VNode {
       </div>
       {!file && <TextArea label="Or paste the JSON" code rows={6} wrap="off" {...bind("text")} />}
       <FolderField {...bind("folder")} />
+      {isRefused && (
+        <div>
+          <Switch
+            label="Save as its next version"
+            isOn={overwrite}
+            onToggle={() => setRefused({ input, mayOverwrite: !overwrite })}
+          />
+        </div>
+      )}
     </FormDialog>
   );
 }

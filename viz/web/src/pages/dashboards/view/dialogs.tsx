@@ -11,7 +11,7 @@ import { moment } from "../../../ui/format";
 import { QueryView } from "../../../ui/query-view";
 import { joinFacts } from "../../../ui/text";
 import { toast } from "../../../ui/toast";
-import { dashboardLink, isBuiltIn, type SavedDashboard, saveDashboard } from "../api";
+import { dashboardLink, isBuiltIn, requireTitle, type SavedDashboard, saveDashboard } from "../api";
 import { FolderField } from "../folder-field";
 
 interface DialogProps {
@@ -59,7 +59,7 @@ function CopyDialog({ saved, title }: DialogProps): VNode {
   const folder = isBuiltIn(saved.uid) ? "" : saved.folder;
   const { values, bind } = useFields({ title: `${title} (copy)`, folder });
   const save = async () => {
-    const dashboard = { ...(saved.dashboard as object), uid: undefined, title: values.title };
+    const dashboard = { ...(saved.dashboard as object), uid: undefined, title: requireTitle(values.title) };
     location.hash = dashboardLink((await saveDashboard({ dashboard, folder: values.folder })).uid);
   };
   return (
