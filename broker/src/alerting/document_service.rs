@@ -173,6 +173,19 @@ impl DocumentService {
         })
     }
 
+    /// Lets the changes to default rules follow a renamed host.
+    pub(crate) fn rename_host(&self, old: &str, new: &str) -> Result<(), ServiceError> {
+        if !self.current().adjustments.clone().rename_host(old, new) {
+            return Ok(());
+        }
+        self.change(|table, _| {
+            let mut all = table.adjustments();
+            all.rename_host(old, new);
+            table.set_adjustments(all, &stamp(None, new));
+            Ok(())
+        })
+    }
+
     /// Puts an `alertmanager.yml` in force. Returns its warnings.
     pub(crate) fn apply_routing(
         &self,

@@ -150,6 +150,8 @@ impl Services {
         forwarding::start(&self.forwarding)?;
         metrics::run::graphite::start(parts, &self.metrics.writes)?;
         operations::start(parts, &self.operations)?;
+        let documents = self.alerting.documents.clone();
+        operations::run::renames::start(parts, self.hosts.machines.clone(), documents)?;
         dashboards::start(&parts.threads, &self.dashboards)?;
         if let Some(archive) = &self.logs.archive {
             reports::start(parts, archive, &self.metrics.queries, &self.alerting)?;

@@ -5,7 +5,7 @@ use super::metrics::quoted;
 use super::score::{LevelShift, begin_counts_at, lead_count, level_shift};
 use std::collections::BTreeMap;
 use strobe_logql::{
-    Direction, LogEngine, PageQuery, PatternQuery, PatternSummary, Selection, pattern_filter,
+    Direction, ExactPatternFilter, LogEngine, PageQuery, PatternQuery, PatternSummary, Selection,
 };
 use strobe_wire::logs::LogLevel;
 
@@ -51,8 +51,7 @@ impl<'a> PatternReader<'a> {
         };
         self.omissions.extend(list.warnings);
 
-        let mut ranked = rank_patterns(list.patterns, matcher, self.grid);
-        ranked.truncate(CHECKED_MAX);
+        let mut ranked = rank_patterns(&list.patterns, matcher, self.grid);
         ranked.retain_mut(|pattern| self.check_history(pattern));
         ranked.sort_by(|a, b| b.shift.score.total_cmp(&a.shift.score));
         ranked
@@ -91,39 +90,40 @@ impl<'a> PatternReader<'a> {
 }
 
 fn rank_patterns(
-    all: Vec<PatternSummary>,
+    all: &[PatternSummary],
     matcher: &str,
     grid: ComparisonGrid,
 ) -> Vec<RankedPattern> {
     let first_step =
         |pattern: &PatternSummary| pattern.steps.first().map_or(0, |step| step.index as usize);
     let mut service_starts = BTreeMap::<String, usize>::new();
-    for pattern in &all {
+    for pattern in all {
         let start = service_starts.entry(pattern.service.clone()).or_insert(usize::MAX);
         *start = first_step(pattern).min(*start);
     }
 
     let earliest = grid.baseline_count - lead_count(grid);
     let start = service_starts.values().copied().min().unwrap_or(0);
-    let changed = all.into_iter().filter_map(|summary| {
+    let changed = all.iter().filter_map(|summary| {
         let mut values = vec![0.0; grid.count()];
         for step in &summary.steps {
             *values.get_mut(step.index as usize)? = step.lines as f64 / grid.step_s();
         }
         begin_counts_at(start, &mut values, grid);
-        let is_new = first_step(&summary) >= earliest;
+        let is_new = first_step(summary) >= earliest;
         let mut shift = score(&values, summary.level, is_new, grid)?;
 
         // When a quiet service starts to log, all that it says is new, and its errors matter most.
         if service_starts[&summary.service] >= earliest && summary.level < LogLevel::Warn {
             shift.score *= RECURRING_WEIGHT;
         }
-        let query = format!(
-            "{{service_name={}{matcher}}} {}",
-            quoted(&summary.service),
-            pattern_filter(&summary.text)
-        );
-        Some(RankedPattern { summary, query, values, shift, is_new })
+        Some(RankedPattern {
+            summary: summary.clone(),
+            query: String::new(),
+            values,
+            shift,
+            is_new,
+        })
     });
     let mut ranked = Vec::from_iter(changed);
     ranked.sort_by(|a, b| b.shift.score.total_cmp(&a.shift.score));
@@ -135,6 +135,13 @@ fn rank_patterns(
         *count += 1;
         *count <= PATTERNS_PER_SERVICE_MAX
     });
+
+    ranked.truncate(CHECKED_MAX);
+    for pattern in &mut ranked {
+        let stages = ExactPatternFilter::of(&pattern.summary, all).stages;
+        let service = quoted(&pattern.summary.service);
+        pattern.query = format!("{{service_name={service}{matcher}}} {stages}");
+    }
     ranked
 }
 
@@ -210,7 +217,7 @@ mod tests {
     #[test]
     fn an_error_that_is_as_old_as_its_host_has_not_risen() {
         let steady = pattern("steady", LogLevel::Error, |step| 3 * u64::from(step >= 135));
-        assert!(rank_patterns(vec![steady], "", GRID).is_empty());
+        assert!(rank_patterns(&[steady], "", GRID).is_empty());
     }
 
     #[test]
@@ -222,7 +229,7 @@ mod tests {
             pattern("surging", LogLevel::Info, |step| if step < 155 { 2 } else { 40 }),
             pattern("one new error", LogLevel::Error, |step| u64::from(step == 160)),
         ];
-        let ranked = rank_patterns(all, "", GRID);
+        let ranked = rank_patterns(&all, "", GRID);
         let found = Vec::from_iter(ranked.iter().map(|it| (it.summary.text.as_str(), it.is_new)));
         assert_eq!(found, [("one new error", true), ("surging", false)]);
     }

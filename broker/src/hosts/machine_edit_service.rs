@@ -1,7 +1,8 @@
 //! Changes single details of a machine, and leaves all others as they are.
 
-use super::machine_service::{MachineService, target_of_agent};
+use super::machine_service::{MachineService, parse_checks, target_of_agent, url_checks_of};
 use crate::http::error::ServiceError;
+use crate::storage::registry::NameChange;
 use strobe_cluster::kinds::host_notes::{self, HostNote};
 use strobe_cluster::kinds::targets::{OPERATOR, TargetRecord};
 
@@ -33,6 +34,32 @@ impl MachineService {
         })?;
         if changes_note {
             self.plane.propose(HostNote { name: name.to_owned(), note, link }.command())?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether a listed host has this name.
+    pub(crate) fn has_host(&self, name: &str) -> bool {
+        self.hosts.fleet().iter().any(|host| host.instance() == name)
+    }
+
+    /// Moves a host's details and checks to its new name. What that name has already stays. After a failure, it can
+    /// be called again.
+    pub(crate) fn follow_rename(&self, rename: &NameChange) -> Result<(), ServiceError> {
+        let NameChange { old, new } = rename;
+        let described = self.target(old)?;
+        if let Some(former) = described.filter(|old| !old.is_removed() && !old.is_only_checks()) {
+            self.edit(new, |known| Ok(Some(merge(known, &former, new))))?;
+
+            // The URL of a job and the history of a site belong to the name, so these stay, as after a removal.
+            self.edit(old, |known| Ok(known.as_ref().and_then(url_checks_of)))?;
+        }
+
+        if let Some(former) = self.note(old)? {
+            if self.note(new)?.is_none() {
+                self.plane.propose(HostNote { name: new.clone(), ..former }.command())?;
+            }
+            self.remove_note(old)?;
         }
         Ok(())
     }
@@ -78,4 +105,27 @@ impl MachineEdit {
         }
         Ok(target)
     }
+}
+
+/// Returns the record of `name`, with what `former` adds to what is `known` of it.
+fn merge(known: Option<TargetRecord>, former: &TargetRecord, name: &str) -> TargetRecord {
+    let mut target = known.unwrap_or_else(|| target_of_agent(name));
+    if target.address.is_empty() {
+        target.address.clone_from(&former.address);
+        target.source.clone_from(&former.source);
+    }
+    if target.group.is_empty() {
+        target.group.clone_from(&former.group);
+    }
+    target.tags.extend(former.tags.iter().cloned());
+    target.tags.sort();
+    target.tags.dedup();
+
+    let own = parse_checks(&target);
+    for check in parse_checks(former) {
+        if check.own_name().is_none() && own.iter().all(|other| other.label() != check.label()) {
+            target.checks.push(check.to_string());
+        }
+    }
+    TargetRecord { retired_ms: 0, removed_ms: 0, ..target }
 }

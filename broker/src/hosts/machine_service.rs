@@ -5,6 +5,7 @@
 
 use super::check_service::{CheckMessage, CheckService};
 use super::host_service::{HostService, KnownHost};
+use super::installations::Installations;
 use super::jobs::{JobService, JobStates};
 use super::version_service::{HostConfigStatus, RunningVersionService};
 use crate::cluster::feature_gate::FeatureGate;
@@ -214,6 +215,22 @@ impl MachineService {
         is_retired: bool,
     ) -> Result<String, ServiceError> {
         let name = self.resolve_name(asked)?.ok_or_else(|| unknown_machine(asked))?;
+
+        // A replaced host is retired already, and the record of its name is its successor's.
+        if let Ok(id) = asked.parse::<HostId>() {
+            let hosts = self.hosts.fleet();
+            let installations = Installations::of(&hosts);
+            if hosts.iter().any(|host| host.id() == id && installations.is_replaced(host)) {
+                return if is_retired {
+                    Ok(name)
+                } else {
+                    Err(ServiceError::refused(format!(
+                        "this is an earlier installation of {name}; it returns if its agent sends data"
+                    )))
+                };
+            }
+        }
+
         let retired_ms = if is_retired { wall_ms() } else { 0 };
         self.edit(&name, |before| {
             // An agent's host that nobody has described has no record yet.
@@ -413,7 +430,7 @@ fn keep_all_checks(target: &mut TargetRecord, before: TargetRecord) -> Option<St
 }
 
 /// Returns a record with only the URL checks and jobs of a machine, which outlive it. Returns `None` if it has none.
-fn url_checks_of(machine: &TargetRecord) -> Option<TargetRecord> {
+pub(super) fn url_checks_of(machine: &TargetRecord) -> Option<TargetRecord> {
     let urls = parse_checks(machine).into_iter().filter(|check| check.own_name().is_some());
     let checks = Vec::from_iter(urls.map(|check| check.to_string()));
     (!checks.is_empty()).then(|| TargetRecord {

@@ -13,6 +13,7 @@ mod flapping;
 pub(crate) mod grant_service;
 pub(crate) mod host_service;
 mod inherited_series;
+mod installations;
 mod jobs;
 pub(crate) mod keys;
 pub(crate) mod liveness;

@@ -26,7 +26,7 @@ pub(crate) struct HostServices {
     pub(crate) tokens: Arc<TokenService>,
     pub(crate) grants: Arc<GrantService>,
     pub(crate) running_versions: Arc<RunningVersionService>,
-    pub(crate) machines: MachineService,
+    pub(crate) machines: Arc<MachineService>,
     pub(crate) host_questions: Arc<HostQuestionService>,
     /// A copy that the network loop renews twice a second.
     pub(crate) net_counts: Arc<Mutex<SessionCounts>>,
@@ -95,7 +95,7 @@ impl HostServices {
                 refreshing: Mutex::default(),
             }),
             running_versions,
-            machines,
+            machines: Arc::new(machines),
             host_questions,
             net_counts,
             queries,

@@ -60,6 +60,13 @@ pub struct SavedWindow {
     pub window: SeqWindow,
 }
 
+/// A host whose agent has come back with another name.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct NameChange {
+    pub(crate) old: String,
+    pub(crate) new: String,
+}
+
 /// The stored form of one boot's sequence window.
 #[derive(Archive, Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
 pub struct BootRecord {
@@ -88,6 +95,8 @@ struct RegistryCache {
     namesakes: NamesakeTracker,
     /// The hosts whose agents were found between two brokers since [`HostRegistry::take_searching`].
     searching: HashSet<HostId>,
+    /// The renames since [`HostRegistry::take_renames`]. A host has one, so the hosts bound them.
+    renames: HashMap<HostId, NameChange>,
     tokens: TokenTable,
     trust: TrustTable,
     grants: Arc<GrantTable>,
@@ -158,10 +167,20 @@ impl HostRegistry {
         info.connected = true;
         let info = info.clone();
 
+        if !before.hello.instance.is_empty() && before.hello.instance != info.hello.instance {
+            let first = NameChange { old: before.hello.instance.clone(), new: String::new() };
+            memory.renames.entry(id).or_insert(first).new.clone_from(&info.hello.instance);
+        }
+
         // The host may have changed its name, so its old entry is removed before the new one is compared.
         memory.forget_namesake(&before);
         memory.doubt_namesakes(&info, now_ms);
         info
+    }
+
+    /// Returns the renames since the last call.
+    pub(crate) fn take_renames(&self) -> HashMap<HostId, NameChange> {
+        std::mem::take(&mut self.lock().renames)
     }
 
     /// Restores a host that this broker knew earlier. If it is registered already, only its times are

@@ -107,6 +107,8 @@ fn alert_row(alert: &FiringAlert) -> Vec<String> {
     };
     if alert.unknown_reason.is_some() {
         state += ", now unknown";
+    } else if alert.recovering_since_ms.is_some() {
+        state += ", recovering";
     }
 
     let rule = alert.rule.as_ref();

@@ -36,6 +36,9 @@ pub struct RuleOrigin {
     pub threshold: Option<f64>,
     /// Why the rule cannot tell whether the alert still holds. Such an alert is not resolved.
     pub unknown_reason: Option<String>,
+    /// Since when its condition has not held, while `keep_firing_for` keeps it firing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cleared_ms: Option<i64>,
 }
 
 impl ReportedAlert {

@@ -171,8 +171,9 @@ impl LiveHost {
             );
 
             // After a change of columns the rates stay as they were for this one tick.
-            section.totals = if is_comparable { totals } else { totals.or(&section.totals) };
-            section.traffic = if is_comparable { traffic } else { section.traffic };
+            let keeps_rates = same_boot && !is_comparable;
+            section.totals = if keeps_rates { totals.or(&section.totals) } else { totals };
+            section.traffic = if keeps_rates { section.traffic } else { traffic };
             section.previous = previous;
 
             // Limited watchers were not shown those old rates, and need the row even if it looks the same.

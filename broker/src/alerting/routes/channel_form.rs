@@ -308,12 +308,21 @@ impl NewChannel {
         let edited = Self { settings: kept, ..self.clone() };
         if !kept_keys.is_empty() && edited.server() != old.server() {
             let why = format!(
-                "the channel's server changes, so enter these again: {}",
-                kept_keys.join(", ")
+                "the channel's server changes, so enter these again: `{}`",
+                kept_keys.join("`, `")
             );
             return Err(ServiceError::invalid(why));
         }
+        if !kept_keys.is_empty() && edited.is_unencrypted() && !old.is_unencrypted() {
+            let why =
+                "without TLS the password is sent unencrypted, so enter `auth_password` again";
+            return Err(ServiceError::invalid(why));
+        }
         Ok(edited)
+    }
+
+    fn is_unencrypted(&self) -> bool {
+        self.settings.get("require_tls").is_some_and(|value| value == "false")
     }
 
     /// Returns where its messages go, unless that is its service's default.
@@ -371,6 +380,11 @@ impl NewChannel {
                 ("bearer_token", _) => {
                     config["http_config"] = json!({ "authorization": { "credentials": value } });
                 }
+                ("require_tls", _) => {
+                    let parsed = value.parse::<bool>();
+                    config[key] =
+                        parsed.map_err(|_| bad_value(key, value, "true or false"))?.into();
+                }
                 // Alertmanager takes these only as numbers.
                 ("chat_id" | "message_thread_id", Ok(number)) => config[key] = number.into(),
                 _ => config[key] = value.as_str().into(),
@@ -397,7 +411,7 @@ impl NewChannel {
 }
 
 const KIND_SETTINGS: [[&str; 2]; 17] = [
-    ["email", "to, from, smarthost, auth_username, auth_password"],
+    ["email", "to, from, smarthost, auth_username, auth_password, require_tls"],
     ["webhook", "url, bearer_token"],
     ["slack", "api_url"],
     ["discord", "webhook_url"],
@@ -416,7 +430,7 @@ const KIND_SETTINGS: [[&str; 2]; 17] = [
     ["sms", "provider, account, secret, from, to, api_url"],
 ];
 /// All other texts count as secrets. Any URL may hold one.
-const OPEN_KEYS: [&str; 10] = [
+const OPEN_KEYS: [&str; 13] = [
     "name",
     "to",
     "from",
@@ -427,6 +441,9 @@ const OPEN_KEYS: [&str; 10] = [
     "agent_id",
     "to_user",
     "provider",
+    "chat_id",
+    "message_thread_id",
+    "require_tls",
 ];
 const SERVER_KEYS: [&str; 4] = ["url", "api_url", "webhook_url", "smarthost"];
 const RECIPIENT_KEYS: [[&str; 2]; 2] = [["rocketchat", "channel"], ["wechat", "to_user"]];

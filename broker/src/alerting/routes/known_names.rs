@@ -31,7 +31,8 @@ pub(super) fn resolve_words(
     for word in words {
         if is_alert_name(call, word)? {
             alerts.push(word.as_str());
-        } else if is_host(call, word)? {
+        } else if has_alert_with(call, "instance", word)? || is_host(call, word)? {
+            // A lost host has alerts but no recent samples, and so has one that another Prometheus watches.
             hosts.push(word.as_str());
         } else {
             resolved.warnings.push(format!(
@@ -118,8 +119,16 @@ fn is_alert_name(
     if rules.any(|rule| rule.name == name) {
         return Ok(true);
     }
+    has_alert_with(call, "alertname", name)
+}
+
+fn has_alert_with(
+    call: &ServiceCall<'_, AlertingServices>,
+    label: &'static str,
+    value: &str,
+) -> Result<bool, ServiceError> {
     call.services.alerts.read(|dispatcher, _| {
-        call.visible(dispatcher).alerts().any(|view| view.alert.labels.value("alertname") == name)
+        call.visible(dispatcher).alerts().any(|view| view.alert.labels.value(label) == value)
     })
 }
 

@@ -185,7 +185,7 @@ impl ListedGroup<'_> {
     }
 }
 
-fn worst_first<'a>(
+pub(super) fn worst_first<'a>(
     visible: VisibleAlerts<'a>,
     is_wanted: impl Fn(&AlertView<'a>) -> bool,
 ) -> Vec<ListedAlert<'a>> {

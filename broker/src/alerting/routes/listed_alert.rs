@@ -24,6 +24,8 @@ pub struct FiringAlert {
     pub state: AttentionState,
     /// Why its rule cannot tell whether it still applies.
     pub unknown_reason: Option<String>,
+    /// Since when its condition has not held, while `keep_firing_for` keeps it firing.
+    pub recovering_since_ms: Option<i64>,
     /// The ids of silences.
     pub silenced_by: Vec<String>,
     /// The fingerprints of alerts.
@@ -133,6 +135,7 @@ impl<'a> ListedAlert<'a> {
             threshold: origin.threshold,
             explanation: RuleExplanation::of(&origin.rule_id, &origin.series, adjustments),
         });
+        let known = alert.origin.as_ref().filter(|origin| origin.unknown_reason.is_none());
 
         FiringAlert {
             fingerprint: view.fingerprint.to_string(),
@@ -144,6 +147,7 @@ impl<'a> ListedAlert<'a> {
             starts_ms: alert.starts_ms,
             state: self.state,
             unknown_reason: self.unknown_reason().map(str::to_owned),
+            recovering_since_ms: known.and_then(|origin| origin.cleared_ms),
             silenced_by: owned(self.visible.silenced_by(&view)),
             inhibited_by: self.visible.inhibited_by(&view),
             muted_by: owned(view.muted_by()),

@@ -96,7 +96,7 @@ pub(crate) fn compile(
     let missing_data = missing_data_warning(call, rule).or(own_reason);
     Ok(Json(CompiledRule {
         yaml,
-        file: file_name(&rule.name),
+        file: free_file_name(call, &rule.name),
         expression: rule.expression.clone(),
         chart_expression: rule.chart_expression.clone(),
         threshold: rule.threshold,
@@ -110,6 +110,25 @@ pub(crate) fn compile(
         missing_data,
         blind_rules,
     }))
+}
+
+/// A renamed rule keeps its file, which must not block the old name.
+fn free_file_name(call: &ServiceCall<'_, AlertingServices>, rule_name: &str) -> String {
+    let plain = file_name(rule_name);
+
+    // The names of other teams' files are hidden from a limited requester.
+    if call.scope().is_limited() {
+        return plain;
+    }
+    let rule_set = call.services.rules.rule_set();
+    let is_free = |name: &String| {
+        let taken = rule_set.files.iter().find(|file| file.source.name == *name);
+        taken.is_none_or(|file| file.parsed.rules().any(|rule| rule.name == rule_name))
+    };
+    let stem = plain.trim_end_matches(".yml");
+    let numbered = (2..).map(|number: u64| format!("{stem}-{number}.yml"));
+    let mut candidates = std::iter::once(plain.clone()).chain(numbered);
+    candidates.find(is_free).expect("there are fewer files than numbers")
 }
 
 /// Such a rule is mostly meant to tell that the process has died.

@@ -3,6 +3,8 @@
 
 use super::exporter_silences::{ExporterTwins, matchers_for_exporters, misses_exporters};
 use super::known_names::{futility_warning, resolve_words, unknown_host_warnings};
+use super::list::worst_first;
+use super::listed_alert::FiringAlert;
 use super::params::{DEFAULT_LIMIT, PageParams, parse_duration_ms, parse_matchers, required_text};
 use crate::alerting::AlertingServices;
 use crate::alerting::visibility::VisibleAlerts;
@@ -12,6 +14,7 @@ use crate::http::error::{ServiceError, bad_value};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
+use std::collections::HashSet;
 use strobe_rules::dispatch::{AlertDispatcher, AlertSilence, SilenceSchedule, SilenceState};
 use strobe_rules::matcher::{MatchOperator, MatcherSet};
 
@@ -25,7 +28,7 @@ pub(crate) struct SilenceQuery {
 }
 
 #[derive(Deserialize, JsonSchema)]
-pub(crate) struct SilenceDraft {
+pub(crate) struct SilenceSelection {
     /// Label matchers, such as `severity=critical`. All must match.
     #[serde(default)]
     filter: Vec<String>,
@@ -34,6 +37,12 @@ pub(crate) struct SilenceDraft {
     word: Vec<String>,
     /// If it selects hosts, mute their local exporters too.
     with_exporters: bool,
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct SilenceDraft {
+    #[serde(flatten)]
+    selection: SilenceSelection,
     /// Who creates the silence. It is ignored if a user is signed in.
     by: Option<String>,
     /// The reason for the silence.
@@ -77,7 +86,7 @@ pub struct ListedSilence {
     pub comment: String,
     pub starts_ms: i64,
     pub ends_ms: i64,
-    /// Its days and times, if it recurs. Start and end are then those of its current or next window.
+    /// Its days and times, if it recurs, or did until it expired. Start and end are then those of its current or next window.
     pub repeat: Option<String>,
     pub zone: Option<String>,
     /// How many alerts it mutes.
@@ -97,6 +106,18 @@ pub struct SavedSilence {
     /// Present if a word names nothing that is known, or if a restart would lose the change.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
+}
+
+/// The alerts that a silence would mute now.
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct SilencePreview {
+    total: usize,
+    /// Their names, worst first.
+    names: Vec<String>,
+    /// The worst 3.
+    alerts: Vec<FiringAlert>,
+    /// About words that name nothing that is known.
+    warnings: Vec<String>,
 }
 
 /// What decides whether a silence gets a twin for local exporters.
@@ -146,14 +167,9 @@ pub(crate) fn save(
     call: &ServiceCall<'_, AlertingServices>,
     Form(draft): Form<SilenceDraft>,
 ) -> Result<Json<SavedSilence>, ServiceError> {
-    // A client sends a word as a filter too, which is what an older broker makes of it.
-    let mut matchers = parse_matchers(&draft.filter)?;
-    matchers.0.retain(|matcher| {
-        let is_name = matcher.name() == "alertname" && matcher.operator() == MatchOperator::Equal;
-        !is_name || !draft.word.iter().any(|word| word == matcher.value())
-    });
+    let mut matchers = draft.selection.parse_filter()?;
     let unknown_hosts = unknown_host_warnings(call, &matchers);
-    let words = resolve_words(call, &draft.word)?;
+    let words = resolve_words(call, &draft.selection.word)?;
     matchers.0.extend(words.matchers);
     let futility = futility_warning(&matchers);
 
@@ -192,9 +208,24 @@ pub(crate) fn save(
             _ => return Err(ServiceError::invalid("give either `duration` or `ends_ms`")),
         };
 
+        // A client that has lost the response asks again, and must not get a second silence.
+        let is_repeat = |old: &&AlertSilence| {
+            dispatcher.silence_schedule(&old.id) == schedule.as_ref()
+                && (&old.matchers, &old.by, &old.comment)
+                    == (&silence.matchers, &silence.by, &silence.comment)
+                && (schedule.is_some() || is_within(old, &silence, now_ms))
+        };
+        if silence.id.is_empty()
+            && let Some(old) = call.visible(dispatcher).silences().find(is_repeat)
+        {
+            silence.starts_ms = old.starts_ms;
+            silence.id.clone_from(&old.id);
+        }
+
         let twins = ExporterTwins::find(call.visible(dispatcher), dispatcher, now_ms);
         let old_twin = twins.of(&silence.id).map(str::to_owned);
-        let exporters = ExporterCover { old_twin, is_wanted: draft.with_exporters, is_any_missed };
+        let is_wanted = draft.selection.with_exporters;
+        let exporters = ExporterCover { old_twin, is_wanted, is_any_missed };
         store(dispatcher, silence, schedule.as_ref(), exporters, now_ms)
     })??;
 
@@ -207,6 +238,63 @@ pub(crate) fn save(
         .chain(call.services.alerts.unsaved_warning());
     let warning = warnings.reduce(|first, second| format!("{first}; {second}"));
     Ok(Json(SavedSilence { warning, ..saved }))
+}
+
+pub(crate) fn preview(
+    call: &ServiceCall<'_, AlertingServices>,
+    Form(selection): Form<SilenceSelection>,
+) -> Result<Json<SilencePreview>, ServiceError> {
+    let mut matchers = selection.parse_filter()?;
+    let words = resolve_words(call, &selection.word)?;
+    matchers.0.extend(words.matchers);
+    let may_have_twin = selection.with_exporters && misses_exporters(call, &matchers);
+    let twin = matchers_for_exporters(&matchers).filter(|_| may_have_twin);
+    let documents = call.services.documents.current();
+
+    call.services.alerts.read(|dispatcher, _| {
+        let visible = call.visible(dispatcher);
+        let own_count =
+            visible.alerts().filter(|view| matchers.matches(&view.alert.labels)).count();
+        let twin = twin.filter(|_| !has_found_its_alert(&matchers, own_count));
+        let muted = worst_first(visible, |view| {
+            twin.iter().chain([&matchers]).any(|set| set.matches(&view.alert.labels))
+        });
+
+        let mut seen = HashSet::new();
+        let names = muted.iter().map(|alert| alert.view.alert.labels.value("alertname"));
+        let shown = muted.iter().take(PREVIEW_ALERTS_MAX);
+        Json(SilencePreview {
+            total: muted.len(),
+            names: names.filter(|name| seen.insert(*name)).map(str::to_owned).collect(),
+            alerts: shown.map(|alert| alert.describe(&documents.adjustments)).collect(),
+            warnings: words.warnings,
+        })
+    })
+}
+
+impl SilenceSelection {
+    fn parse_filter(&self) -> Result<MatcherSet, ServiceError> {
+        // A client sends a word as a filter too, which is what an older broker makes of it.
+        let mut matchers = parse_matchers(&self.filter)?;
+        matchers.0.retain(|matcher| {
+            let is_name =
+                matcher.name() == "alertname" && matcher.operator() == MatchOperator::Equal;
+            !is_name || !self.word.iter().any(|word| word == matcher.value())
+        });
+        Ok(matchers)
+    }
+}
+
+/// Returns whether `new` has all the time that is left of `old`, and begins with it.
+fn is_within(old: &AlertSilence, new: &AlertSilence, now_ms: i64) -> bool {
+    old.state(now_ms) != SilenceState::Expired
+        && old.starts_ms.max(now_ms) == new.starts_ms.max(now_ms)
+        && old.ends_ms <= new.ends_ms
+}
+
+/// A silence that names an alert and mutes it has found what was meant, and needs no twin.
+fn has_found_its_alert(matchers: &MatcherSet, muted_count: usize) -> bool {
+    muted_count > 0 && matchers.0.iter().any(|matcher| matcher.name() == "alertname")
 }
 
 /// Stores a silence, and keeps its [twin](super::exporter_silences) in step.
@@ -226,9 +314,7 @@ fn store(
     let mut listed = describe(dispatcher, &saved, now_ms);
     listed.alerts = muted_count(dispatcher, &saved, now_ms);
 
-    // One that names an alert and mutes it has found what was meant.
-    let has_found =
-        listed.alerts > 0 && saved.matchers.0.iter().any(|matcher| matcher.name() == "alertname");
+    let has_found = has_found_its_alert(&saved.matchers, listed.alerts);
     let needs_twin = exporters.old_twin.is_some() || exporters.is_any_missed && !has_found;
     let may_have_twin = exporters.old_twin.is_some() || exporters.is_wanted;
     let mut missed = matchers_for_exporters(&saved.matchers).filter(|_| needs_twin);
@@ -303,7 +389,8 @@ fn matcher_texts(matchers: &MatcherSet) -> Vec<String> {
 
 /// Describes a silence as if it had no twin, and muted nothing.
 fn describe(dispatcher: &AlertDispatcher, silence: &AlertSilence, now_ms: i64) -> ListedSilence {
-    let schedule = dispatcher.silence_schedule(&silence.id);
+    let former = dispatcher.former_silence_schedule(&silence.id);
+    let schedule = dispatcher.silence_schedule(&silence.id).or(former.as_ref());
     ListedSilence {
         repeat: schedule.map(ToString::to_string),
         zone: schedule.map(|schedule| schedule.zone.clone()),
@@ -318,3 +405,5 @@ fn describe(dispatcher: &AlertDispatcher, silence: &AlertSilence, now_ms: i64) -
         covers_exporters: false,
     }
 }
+
+const PREVIEW_ALERTS_MAX: usize = 3;

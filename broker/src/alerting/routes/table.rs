@@ -114,6 +114,9 @@ fn alert_routes() -> Vec<RouteEntry<ServiceHandler<AlertingServices>>> {
             .at_alerting_broker()
             .changes_alerting()
             .audit_change(SILENCE),
+        route(Get, "/api/strobe/v1/silences/preview", Read, Filtered, silences::preview)
+            .summary("Returns the alerts that a silence would mute now.")
+            .at_alerting_broker(),
         route(Post, "/api/strobe/v1/silences/expire", Alerting, Filtered, silences::expire)
             .summary("Expires a silence.")
             .at_alerting_broker()

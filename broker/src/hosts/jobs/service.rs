@@ -119,7 +119,10 @@ impl JobService {
         let Some(job) = self.plane.read(move |state| job_runs::job_with_hash(state, &hash))? else {
             return Err(ServiceError::not_found("no job has this URL; it may have been replaced"));
         };
-        let message = message.trim_ascii_end();
+        // Only the end of a long body arrives here, which may begin inside a character.
+        let cut_count =
+            message.iter().take(3).take_while(|byte| (0x80..0xC0).contains(*byte)).count();
+        let message = message[cut_count..].trim_ascii_end();
         let store_message = |exit_code| {
             let key = [job.instance.clone(), job.check.clone()];
             self.store_message(&job, labels_of(&key)?, exit_code, message)

@@ -7,6 +7,7 @@
 //! ```
 
 use crate::hosts::host_service::KnownHost;
+use crate::hosts::installations::Installations;
 use crate::hosts::machine_service::{CheckStrikes, MachineListing};
 use crate::hosts::version_service::HostConfigStatus;
 use crate::hosts::{HostServices, checks as host_checks};
@@ -103,11 +104,9 @@ fn rows(machines: &MachineListing, scope: &LabelScope, now_ms: i64) -> Vec<Liste
         machines.targets.iter().map(|target| (target.name.as_str(), target)).collect();
     let mut rows = Vec::new();
 
-    // A host takes the target of its name out of the map, so the machine is listed once.
+    let installations = Installations::of(&machines.hosts);
     for (at, host) in machines.hosts.iter().enumerate() {
-        let target = targets.remove(host.instance());
-
-        // This comes second, or a hidden host would be listed as a machine without an agent.
+        let target = targets.get(host.instance()).copied();
         if !scope.allows_host(&host.info.hello) {
             continue;
         }
@@ -115,12 +114,17 @@ fn rows(machines: &MachineListing, scope: &LabelScope, now_ms: i64) -> Vec<Liste
         let configuration = machines.configurations.get(at).cloned().flatten();
         rows.push(ListedMachine {
             id: Some(host.id().to_string()),
-            state: host_state(host, target, now_ms).into(),
+            state: host_state(host, target, &installations, now_ms).into(),
             first_seen_ms: Some(host.info.first_seen_ms),
             remote_address: machines.addresses.get(&host.id()).map(ToString::to_string),
             agent: Some(agent_details(host, events, configuration)),
             ..target_and_checks(machines, target, host.instance())
         });
+    }
+
+    // The target of a hidden host goes too, or it would be listed as a machine without an agent.
+    for host in &machines.hosts {
+        targets.remove(host.instance());
     }
 
     // The targets that remain have no agent. Their labels are those of the series of their checks.
@@ -152,7 +156,16 @@ fn rows(machines: &MachineListing, scope: &LabelScope, now_ms: i64) -> Vec<Liste
     rows
 }
 
-fn host_state(host: &KnownHost, target: Option<&TargetRecord>, now_ms: i64) -> &'static str {
+fn host_state(
+    host: &KnownHost,
+    target: Option<&TargetRecord>,
+    installations: &Installations<'_>,
+    now_ms: i64,
+) -> &'static str {
+    if installations.is_replaced(host) {
+        return "retired";
+    }
+
     // A host that has sent since it was retired is in use again.
     let is_retired = target.is_some_and(|target| {
         target.retired_ms != 0 && host.info.last_seen_ms <= target.retired_ms

@@ -12,7 +12,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use strobe_logql::{PatternQuery, PatternSummary, Selection, TopQuery, TopValue, pattern_filter};
+use strobe_logql::{
+    ExactPatternFilter, PatternQuery, PatternSummary, Selection, TopQuery, TopValue,
+};
 use strobe_wire::message::ApiResponse;
 
 #[derive(Deserialize, JsonSchema)]
@@ -74,8 +76,17 @@ pub struct LogPattern {
     pub id: String,
     /// The text, with `<_>` for what varies.
     pub pattern: String,
-    /// The LogQL stage that keeps its lines.
+    /// The LogQL stages that keep its lines.
     pub filter: String,
+    /// The other patterns of its service whose lines `pattern` matches too. `filter` excludes them.
+    #[serde(default)]
+    pub narrower: Vec<String>,
+    /// Whether `pattern` also matches lines of another service.
+    #[serde(default)]
+    pub matches_other_services: bool,
+    /// Whether `filter` still keeps lines of another pattern of its service, which no stage can tell apart.
+    #[serde(default)]
+    pub is_ambiguous: bool,
     pub service_name: String,
     /// The highest level among its lines.
     pub level: String,
@@ -186,9 +197,9 @@ pub(super) fn patterns(
             lines: list.patterns.iter().map(|it| it.lines).sum::<u64>() + list.ungrouped_lines,
             patterns: list
                 .patterns
-                .into_iter()
+                .iter()
                 .take(limit(form.limit))
-                .map(|it| LogPattern::of(it, step_count))
+                .map(|pattern| LogPattern::of(pattern, &list.patterns, step_count))
                 .collect(),
             ungrouped_lines: list.ungrouped_lines,
             start_ns: range.start.to_string(),
@@ -241,22 +252,26 @@ pub(super) fn learn(
 }
 
 impl LogPattern {
-    fn of(summary: PatternSummary, step_count: usize) -> Self {
+    fn of(summary: &PatternSummary, all: &[PatternSummary], step_count: usize) -> Self {
+        let filter = ExactPatternFilter::of(summary, all);
         let mut counts = vec![0; step_count];
-        for step in summary.steps {
+        for step in &summary.steps {
             if let Some(count) = counts.get_mut(step.index as usize) {
                 *count = step.lines;
             }
         }
         Self {
             id: summary.id.to_string(),
-            filter: pattern_filter(&summary.text),
-            pattern: summary.text,
-            service_name: summary.service,
+            filter: filter.stages,
+            narrower: filter.narrower,
+            matches_other_services: filter.matches_other_services,
+            is_ambiguous: filter.is_ambiguous,
+            pattern: summary.text.clone(),
+            service_name: summary.service.clone(),
             level: summary.level.name().to_owned(),
             lines: summary.lines,
             counts,
-            samples: summary.samples,
+            samples: summary.samples.clone(),
         }
     }
 }

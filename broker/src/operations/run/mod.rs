@@ -5,6 +5,7 @@ pub(crate) mod drain;
 mod expiry;
 pub(crate) mod findings;
 mod idle_rules;
+pub(crate) mod renames;
 mod room;
 pub(crate) mod scaling;
 

@@ -49,8 +49,7 @@ pub use query::{InstantQuery, RangeQuery};
 pub use response::{
     LabelEncoding, QueryData, QueryResponse, QueryStats, ResultPoint, ResultSeries,
 };
-pub use statistics::patterns::{
-    PatternList, PatternQuery, PatternStep, PatternSummary, pattern_filter,
-};
+pub use statistics::overlaps::ExactPatternFilter;
+pub use statistics::patterns::{PatternList, PatternQuery, PatternStep, PatternSummary};
 pub use statistics::top::{TopList, TopQuery, TopValue};
 pub use tail::poll::{TailPage, TailQuery};

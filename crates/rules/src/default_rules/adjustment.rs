@@ -41,6 +41,20 @@ impl RuleAdjustments {
         Some(self.0.get(&guide.name).and_then(|change| change.threshold).unwrap_or(default))
     }
 
+    /// Lets a host's new name take the place of its old one. Returns whether any rule had named it.
+    pub fn rename_host(&mut self, old: &str, new: &str) -> bool {
+        let mut was_named = false;
+        for change in self.0.values_mut() {
+            for hosts in [&mut change.except_hosts, &mut change.not_always_on] {
+                if hosts.remove(old) {
+                    hosts.insert(new.to_owned());
+                    was_named = true;
+                }
+            }
+        }
+        was_named
+    }
+
     fn with_disabled(&self, others: &[String]) -> Vec<String> {
         let own = self.0.iter().filter(|(_, change)| change.is_disabled).map(|(name, _)| name);
         own.chain(others).cloned().collect()

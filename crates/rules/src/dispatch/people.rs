@@ -66,6 +66,17 @@ impl AlertDispatcher {
         self.silences.entries.get(&hash_key([id]))?.schedule.as_ref()
     }
 
+    /// Returns the schedule that the silence with an id had when it was expired.
+    #[must_use]
+    pub fn former_silence_schedule(&self, id: &str) -> Option<SilenceSchedule> {
+        let entry = self.silences.entries.get(&hash_key([id]))?;
+        if entry.silence.state(self.now_ms) != SilenceState::Expired {
+            return None;
+        }
+        let repeat = entry.annotations.0.get(FORMER_REPEAT)?;
+        SilenceSchedule::parse(repeat, entry.annotations.0.get(FORMER_ZONE)?).ok()
+    }
+
     fn put_silence(
         &mut self,
         mut record: SilenceRecord,
@@ -223,9 +234,13 @@ impl AlertDispatcher {
     }
 
     fn end_silence(&mut self, mut record: SilenceRecord) {
-        if record.schedule.take().is_some()
-            || record.silence.state(self.now_ms) != SilenceState::Expired
-        {
+        // With a schedule it would go on recurring. As annotations, the schedule is still there to recreate it.
+        let schedule = record.schedule.take();
+        if let Some(schedule) = &schedule {
+            record.annotations.0.insert(FORMER_REPEAT.to_owned(), schedule.to_string());
+            record.annotations.0.insert(FORMER_ZONE.to_owned(), schedule.zone.clone());
+        }
+        if schedule.is_some() || record.silence.state(self.now_ms) != SilenceState::Expired {
             // A pending silence has its start moved too, or it would end before it begins.
             record.silence.starts_ms = record.silence.starts_ms.min(self.now_ms);
             record.silence.ends_ms = self.now_ms;
@@ -240,5 +255,7 @@ impl AlertDispatcher {
     }
 }
 
+const FORMER_REPEAT: &str = "strobe_repeat";
+const FORMER_ZONE: &str = "strobe_zone";
 const ACK_BYTES_MAX: usize = 8 << 10;
 const TOKENS_MAX: usize = 100_000;

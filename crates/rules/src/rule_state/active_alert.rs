@@ -177,6 +177,7 @@ impl ActiveAlert {
             && self.value.to_bits() == before.value.to_bits()
             && self.annotations == before.annotations
             && self.unknown_reason() == before.unknown_reason()
+            && self.cleared_ms == before.cleared_ms
     }
 
     /// Returns the alert for routing, unless it is pending.
@@ -194,6 +195,7 @@ impl ActiveAlert {
             chart_expression: rule.chart_expression.clone(),
             threshold: rule.threshold,
             unknown_reason: self.unknown_reason().map(str::to_owned),
+            cleared_ms: self.cleared_ms,
         };
         Some(ReportedAlert {
             labels: settings.routed_labels(&self.labels),

@@ -1083,6 +1083,15 @@ export interface ApiRoutes {
     body: never;
     response: SilenceId;
   };
+  "GET /api/strobe/v1/silences/preview": {
+    params: {
+      filter?: string[];
+      with_exporters?: "1";
+      word?: string[];
+    };
+    body: never;
+    response: SilencePreview;
+  };
   "GET /api/strobe/v1/sso/callback": {
     params: {
       state?: string;
@@ -1337,6 +1346,10 @@ export interface FiringAlert {
   muted_until_ms: number | null;
   name: string;
   receivers: string[];
+  /**
+   * Since when its condition has not held, while `keep_firing_for` keeps it firing.
+   */
+  recovering_since_ms: number | null;
   /**
    * `null` for an alert that another program has posted.
    */
@@ -2963,7 +2976,7 @@ export interface LogPattern {
    */
   counts: number[];
   /**
-   * The LogQL stage that keeps its lines.
+   * The LogQL stages that keep its lines.
    */
   filter: string;
   /**
@@ -2971,10 +2984,22 @@ export interface LogPattern {
    */
   id: string;
   /**
+   * Whether `filter` still keeps lines of another pattern of its service, which no stage can tell apart.
+   */
+  is_ambiguous: boolean;
+  /**
    * The highest level among its lines.
    */
   level: string;
   lines: number;
+  /**
+   * Whether `pattern` also matches lines of another service.
+   */
+  matches_other_services: boolean;
+  /**
+   * The other patterns of its service whose lines `pattern` matches too. `filter` excludes them.
+   */
+  narrower: string[];
   /**
    * The text, with `<_>` for what varies.
    */
@@ -3459,7 +3484,7 @@ export interface ListedSilence {
   id: string;
   matchers: string[];
   /**
-   * Its days and times, if it recurs. Start and end are then those of its current or next window.
+   * Its days and times, if it recurs, or did until it expired. Start and end are then those of its current or next window.
    */
   repeat: string | null;
   starts_ms: number;
@@ -3488,7 +3513,7 @@ export interface SavedSilence {
   id: string;
   matchers: string[];
   /**
-   * Its days and times, if it recurs. Start and end are then those of its current or next window.
+   * Its days and times, if it recurs, or did until it expired. Start and end are then those of its current or next window.
    */
   repeat: string | null;
   starts_ms: number;
@@ -3504,6 +3529,24 @@ export interface SilenceId {
    * The id of the silence.
    */
   id: string;
+}
+/**
+ * The alerts that a silence would mute now.
+ */
+export interface SilencePreview {
+  /**
+   * The worst 3.
+   */
+  alerts: FiringAlert[];
+  /**
+   * Their names, worst first.
+   */
+  names: string[];
+  total: number;
+  /**
+   * About words that name nothing that is known.
+   */
+  warnings: string[];
 }
 /**
  * The samples of a write whose times have other values already.

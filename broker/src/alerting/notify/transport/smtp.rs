@@ -99,7 +99,7 @@ impl MailSession {
         if let MailSecurity::StartTls(tls) = &self.security {
             if !connection.can_starttls() {
                 return Err(deferred(
-                    "the server does not offer STARTTLS; set `require_tls: false` to send without it",
+                    "the server does not offer STARTTLS; turn off `require_tls` to send without it",
                 ));
             }
             connection

@@ -6,6 +6,7 @@ use crate::error::LogQueryError;
 use crate::lines::json::to_json;
 use crate::lines::line::ResultLine;
 use crate::lines::scan::LineTask;
+use crate::stages::labels::push_sanitized;
 use crate::stages::{LabelCategory, LineProcessor, Pipeline, parse_bytes, parse_go_duration_ns};
 use crate::syntax::ast::{LogExpr, LogfmtExpr, Stage};
 use serde::Serialize;
@@ -161,7 +162,10 @@ impl LogEngine<'_> {
             let found = found.unwrap_or_default();
 
             // As in Loki, what the query has extracted is credited to the parser of its line.
-            let parsed = line.parsed.iter().chain(&found).map(|label| (label, Some(parser)));
+            let stray = if parser == LOGFMT { stray_keys(&line.text) } else { Vec::new() };
+            let parsed = line.parsed.iter().chain(&found);
+            let parsed = parsed.filter(|label| !stray.iter().any(|name| *name == *label.name));
+            let parsed = parsed.map(|label| (label, Some(parser)));
             for (label, parser) in line.metadata.iter().map(|label| (label, None)).chain(parsed) {
                 if !label.name.starts_with("__error") && !label.value.is_empty() {
                     budget.charge(size_of::<LogLabel>() + label.value.len())?;
@@ -203,6 +207,21 @@ fn parsed_labels(parser: &mut LineProcessor<'_>, line: &ResultLine) -> Option<Ve
     let processed = parser.process(&line.stream, &entry).filter(|it| it.error().is_none())?;
     let parsed = processed.labels().filter(|label| label.category == LabelCategory::Parsed);
     Some(parsed.map(|label| LogLabel::new(label.name, label.value)).collect())
+}
+
+/// Returns the label names that `logfmt` makes of words that only look like pairs, such as the URL `/app.js?v=3`.
+fn stray_keys(text: &[u8]) -> Vec<String> {
+    let is_in_url = |byte: &u8| b"?&".contains(byte);
+    let keys = text.split(|byte| *byte <= b' ').filter_map(|word| {
+        Some(word.split_at(memchr::memchr(b'=', word)?).0)
+            .filter(|key| key.starts_with(b"/") || key.iter().any(is_in_url))
+    });
+    let name = |key| {
+        let mut name = String::new();
+        push_sanitized(&mut name, key);
+        name
+    };
+    keys.map(name).collect()
 }
 
 /// Returns the keys that the `json` stage joins into the name of a label.

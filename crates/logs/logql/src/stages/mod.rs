@@ -36,6 +36,7 @@ mod value_tests;
 pub use error::PipelineError;
 pub use labels::{LabelCategory, LineLabel};
 pub(crate) use line_filter::deletion_conditions;
+pub(crate) use pattern::LinePattern;
 pub use pipeline::Pipeline;
 pub use processor::{LineProcessor, ProcessedLine};
 pub use strobe_log_syntax::quantity::{parse_bytes, parse_go_duration_ns};

@@ -34,7 +34,7 @@ impl LinePattern {
         Ok(pattern)
     }
 
-    pub(super) fn for_filter(text: &str) -> Result<Self, PipelineError> {
+    pub(crate) fn for_filter(text: &str) -> Result<Self, PipelineError> {
         let pattern = Self::parse(text)?;
         if pattern.captures.iter().any(|capture| capture.name.is_some()) {
             return Err(PipelineError::Pattern(
@@ -75,6 +75,22 @@ impl LinePattern {
         }
         // A final wildcard need not be matched to the end of the line.
         regex.strip_suffix(".*").map_or_else(|| format!(r"{regex}\z"), str::to_owned)
+    }
+
+    /// Returns whether a text fits as a whole, as it would [the regular expression](Self::to_regex).
+    pub(crate) fn fits(&self, text: &[u8]) -> bool {
+        let mut literals = self.literals().peekable();
+        let Some(mut rest) = text.strip_prefix(literals.next().unwrap_or_default()) else {
+            return false;
+        };
+        while let Some(literal) = literals.next() {
+            if literals.peek().is_none() {
+                return rest.ends_with(literal);
+            }
+            let Some(at) = memchr::memmem::find(rest, literal) else { return false };
+            rest = rest.split_at(at + literal.len()).1;
+        }
+        rest.is_empty()
     }
 
     /// Returns the longest text that every line that fits contains.

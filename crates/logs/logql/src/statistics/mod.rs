@@ -4,6 +4,7 @@
 //! that is full drops its rarest rows, and the result says how much that can have cost.
 
 mod heavy_hitters;
+pub(crate) mod overlaps;
 pub(crate) mod patterns;
 mod shape_table;
 pub(crate) mod top;

@@ -172,8 +172,7 @@ impl PatternTask {
 }
 
 /// Returns the LogQL stage that keeps the lines of a pattern. It may keep some lines of other patterns too.
-#[must_use]
-pub fn pattern_filter(pattern: &str) -> String {
+pub(crate) fn pattern_filter(pattern: &str) -> String {
     format!("|> {}", quoted(pattern))
 }
 

@@ -70,6 +70,20 @@ fn volumes_are_grouped_and_sorted_by_size() {
 }
 
 #[test]
+fn a_url_with_a_query_is_no_field() {
+    let mut cluster = TestCluster::new(1);
+    let text = "192.0.2.4 GET /static/app.10.js?v=3 200 rt=0.1 url=/a?b=c";
+    cluster.append(1, &run_of(r#"{app="x"}"#, 1, 0, &[line(1, text)]));
+
+    for query in [r#"{app="x"}"#, r#"{app="x"} | logfmt"#] {
+        let request = FieldQuery { selection: selection(query), line_limit: 100, limit: 9 };
+        let found = parsed(&cluster.engine().detected_fields(&request).unwrap().to_json());
+        let names = found["fields"].as_array().unwrap().iter().map(|field| &field["label"]);
+        assert_eq!(Vec::from_iter(names), ["detected_level", "rt", "url"], "{query}");
+    }
+}
+
+#[test]
 fn fields_are_detected_with_their_types_and_parsers() {
     let mut cluster = TestCluster::new(2);
     let lines =

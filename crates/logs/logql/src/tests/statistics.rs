@@ -1,6 +1,7 @@
 //! Patterns and top lists.
 
 use super::cluster::*;
+use crate::statistics::patterns::pattern_filter;
 use crate::*;
 use strobe_promql::LabelScope;
 use strobe_wire::logs::{LogEntry, LogRun};
@@ -86,6 +87,22 @@ fn stored_templates_give_the_patterns_of_their_lines() {
     let pattern = patterns(&cluster, SHOP).patterns.remove(0);
     assert_eq!(pattern.samples, ["served request 1 in 7 steps"]);
     assert_eq!(cluster.texts(&format!("{SHOP} {}", pattern_filter(&pattern.text))).len(), 600);
+}
+
+#[test]
+fn the_exact_filter_of_a_pattern_keeps_no_line_of_a_narrower_one() {
+    let mut cluster = TestCluster::new(1);
+    let text = |number: u32| match number % 3 {
+        0 => format!("job {number} failed but is done"),
+        _ => format!("job {number} done"),
+    };
+    cluster.append(1, &run_of_texts(SHOP, 1, 0, &Vec::from_iter((0..90).map(text))));
+
+    let all = patterns(&cluster, SHOP).patterns;
+    let kept = all.iter().map(|pattern| {
+        cluster.texts(&format!("{SHOP} {}", ExactPatternFilter::of(pattern, &all).stages)).len()
+    });
+    assert_eq!(Vec::from_iter(kept), [60, 30]);
 }
 
 #[test]
