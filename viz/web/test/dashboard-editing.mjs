@@ -79,6 +79,16 @@ test("Explore's table becomes the same table on a dashboard", () =>
     await until("the table is the same", async () => String(await cells()) === String(shown));
   }));
 
+test("a table's column is wide enough for its footer", async () => {
+  const targets = [{ expr: "sum by (instance) (jobs)", format: "table", instant: true }];
+  const defaults = { decimals: 3, custom: { footer: { reducers: ["lastNotNull", "sum"] } } };
+  const panels = [panelOf("table", "Totals", [], { targets, fieldConfig: { defaults }, gridPos: { w: 7, h: 8 } })];
+  await visit(`${await saveDashboard(strobe, { panels })}?${WINDOW}`, async (page) => {
+    const total = page.locator("tfoot td", { hasText: "123.000" });
+    assert.equal(await total.evaluate((cell) => cell.scrollWidth - cell.clientWidth), 0);
+  });
+});
+
 test("words find metrics, and two queries have units and names of their own, also as a panel", () =>
   visit(explore([""]), async (page) => {
     await fillEditor(page, "disk spac");
@@ -145,6 +155,13 @@ test("a host variable needs no PromQL, takes several hosts, and survives a renam
     assert.deepEqual([await isRed("Old"), await isRed("New")], [true, false]);
     await editPanel(page, "Old");
     assert.equal(await field(page, "Threshold 1").inputValue(), "80");
+
+    await press(page, "Cancel");
+    await openSettings(page, "Variables");
+    await press(page, "Remove server");
+    await confirm(page, "Remove");
+    await press(page, "Back to panels");
+    await statValue(page, "New", 123).waitFor();
   });
 
   await visit("#/dashboards/add?expr=jobs", async (page) => {

@@ -166,6 +166,17 @@ test("a variable's filter goes into each selector that has none for its label", 
   );
 });
 
+test("removing a variable's filters undoes adding them, and leaves each selector valid", () => {
+  const panelsOf = (expr) => [row(1, 0, { panels: [panel(2, 1, { targets: [{ expr }] })] })];
+  const filter = uses.filterOf(uses.hostVariable());
+  for (const expr of ['topk($n, a / b{c="$d"})', 'sum(rate({a="b"} | json [1m]))']) {
+    const filtered = uses.withFilter(expr, expr.includes("|") ? "logql" : "promql", filter);
+    assert.deepEqual(uses.withoutFilters(panelsOf(filtered), "host"), panelsOf(expr));
+  }
+  for (const expr of ['{instance="$host"} |= "a"', 'a{instance="$host", $more}', 'a{instance="$hostname"}'])
+    assert.deepEqual(uses.withoutFilters(panelsOf(expr), "host"), panelsOf(expr));
+});
+
 test("allowing several values makes the variable's matchers regular expressions, and no other edit does", () => {
   const targets = [{ expr: 'a{instance="$host", b!="[[host]]", c="$hostname", d=~"$host"}' }];
   const dashboard = change(BASE, 5, { targets });

@@ -12,7 +12,7 @@ export type NamedQuery = PanelQuery & { name?: string };
 const NO_THRESHOLDS = { mode: "absolute", steps: [{ value: null, color: "green" }] };
 const SINGLE_VALUE_TYPES = ["stat", "gauge", "bargauge"];
 
-/** The panel has no id, title or place yet. */
+/** The panel has no id or title yet. */
 export function queryPanel(type: string, queries: readonly NamedQuery[]): Partial<Panel> & Pick<Panel, "type"> {
   const targets = queries.map((query, index) => targetOf(query, type, index));
 
@@ -29,6 +29,8 @@ export function queryPanel(type: string, queries: readonly NamedQuery[]): Partia
     datasource: panelSource(queries.map(({ language }) => language)),
     targets,
     namesQueries: true,
+    // In half the width, the column of values would be scrolled out of sight.
+    ...((type === "table" || type === "logs") && { gridPos: { x: 0, y: 0, w: 24, h: 8 } }),
     options: optionsOf(type, targets),
     fieldConfig: { defaults: { ...(unit && { unit }), thresholds: NO_THRESHOLDS }, overrides },
   };

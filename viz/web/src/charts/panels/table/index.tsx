@@ -70,7 +70,7 @@ function Table({ panel, frame, width, height, interpolate }: PanelProps & { fram
   const [filters, setFilters] = useState<Record<string, string>>({});
   const [topRow, setTopRow] = useState(0);
   const { columns, sort, rows, footer, note } = useContents({ panel, frame }, chosenSort, filters);
-  const widths = useMemo(() => columnWidths(columns, width - SCROLLBAR_PX), [columns, width]);
+  const widths = useMemo(() => columnWidths(columns, width - SCROLLBAR_PX, footer), [columns, width, footer]);
   const textWidths = useMemo(
     () => columns.map((it) => (it.cell["type"] === "gauge" || it.points ? contentWidth(it) : 0)),
     [columns],

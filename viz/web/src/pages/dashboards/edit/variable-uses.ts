@@ -3,7 +3,7 @@
 
 import type { Dashboard, Panel, Target, Variable } from "../../../dashboards/model";
 import { type Language, languageOf, sourceType } from "../../../dashboards/queries/data-sources";
-import { matchersOf, replaceSelectors } from "../../../dashboards/queries/selectors";
+import { type LabelMatcher, matchersOf, replaceSelectors, type Selector } from "../../../dashboards/queries/selectors";
 import { EMPTY_SCOPE, queryText, type VariableScope } from "../../../dashboards/variables";
 import { replaceReferences } from "../../../dashboards/variables/interpolate";
 import { labelVariable } from "../built-in/panels";
@@ -89,6 +89,24 @@ export function withVariable(original: Dashboard, change: VariableChange, scope:
   return filter
     ? { ...dashboard, panels: dashboard.panels.map((panel) => filterPanel(panel, filter, scope)) }
     : dashboard;
+}
+
+/** Removes the panels' matchers whose whole value is the variable, which would match nothing without it. */
+export function withoutFilters(panels: readonly Panel[], name: string): Panel[] {
+  const isUse = ({ value }: LabelMatcher) => [`$${name}`, `\${${name}}`, `[[${name}]]`].includes(value);
+  const strip = (selector: Selector) => {
+    const matchers = matchersOf(selector);
+    const kept = matchers.filter((matcher) => !isUse(matcher));
+
+    // A selector needs a name or a matcher, and only one that consists of matchers can be written again.
+    const rest = matchers.reduce((text, matcher) => text.replace(matcher.text, ""), selector.matchers);
+    if (kept.length === matchers.length || /[^{},\s]/.test(rest) || (!selector.name && kept.length === 0))
+      return selector.text;
+    return selector.name + (kept.length > 0 ? `{${kept.map(({ text }) => text).join(", ")}}` : "");
+  };
+
+  // A stream selector of LogQL reads as one of PromQL without a name.
+  return panels.map((panel) => rewriteQueries(panel, (expr) => replaceSelectors(expr, "promql", strip)));
 }
 
 function allowsSeveral({ multi, includeAll }: Variable): boolean {

@@ -3,6 +3,7 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { currentQuery, replaceQuery } from "../../../app/router";
+import { isSameJson } from "../../../dashboards/json";
 import type { Dashboard, Variable } from "../../../dashboards/model";
 import type { Language } from "../../../dashboards/queries/data-sources";
 import { queryText, type VariableSet } from "../../../dashboards/variables";
@@ -14,7 +15,7 @@ import { Hint } from "../../../ui/status";
 import { DATA_SOURCES } from "../languages";
 import { valueAt, withValue } from "./operations";
 import { OptionFields, type OptionSpec } from "./option-field";
-import { filterOf, hostFilter, hostVariable, type VariableChange, withVariable } from "./variable-uses";
+import { filterOf, hostFilter, hostVariable, type VariableChange, withoutFilters, withVariable } from "./variable-uses";
 
 interface VariablesEditorProps {
   dashboard: Dashboard;
@@ -69,6 +70,19 @@ export function VariablesEditor({ dashboard, variables, onChange }: VariablesEdi
     openDialog(<VariableDialog first={first} takenNames={takenNames} onApply={apply} />);
   };
   const add = (variable: Variable, filtersPanels: boolean) => edit({ index: list.length, variable, filtersPanels });
+  const remove = (variable: Variable) => {
+    const without = withValue(
+      dashboard,
+      "templating.list",
+      list.filter((other) => other !== variable),
+    );
+    const unfiltered = { ...without, panels: withoutFilters(without.panels, variable.name) };
+    if (isSameJson(without, unfiltered)) onChange(without);
+    else
+      openDialog(
+        <RemoveDialog name={variable.name} onRemove={(unfilters) => onChange(unfilters ? unfiltered : without)} />,
+      );
+  };
   const moveUp = (index: number) =>
     setList([...list.slice(0, index - 1), list[index]!, list[index - 1]!, ...list.slice(index + 1)]);
 
@@ -96,10 +110,7 @@ export function VariablesEditor({ dashboard, variables, onChange }: VariablesEdi
               >
                 Edit
               </Button>
-              <Button
-                aria-label={`Remove ${variable.name}`}
-                onClick={() => setList(list.filter((it) => it !== variable))}
-              >
+              <Button aria-label={`Remove ${variable.name}`} onClick={() => remove(variable)}>
                 Remove
               </Button>
             </Actions>
@@ -127,6 +138,16 @@ function describe({ name, type }: Variable, variables: VariableSet): string {
   if (!state?.options.length || state.error) return state?.error || type;
   const texts = state.options.slice(0, PREVIEW_COUNT).map(({ text }) => text);
   return `${type} · ${counted(state.options.length, "value")}: ${texts.join(", ")}${state.options.length > PREVIEW_COUNT ? ", …" : ""}`;
+}
+
+function RemoveDialog({ name, onRemove }: { name: string; onRemove(unfilters: boolean): void }): VNode {
+  const [unfilters, setUnfilters] = useState(true);
+  return (
+    <FormDialog title={`Remove $${name}?`} verb="Remove" onSubmit={async () => onRemove(unfilters)}>
+      <p>Panels that still filter by it will find nothing.</p>
+      <Switch label="Remove its filters from the queries" isOn={unfilters} onToggle={() => setUnfilters(!unfilters)} />
+    </FormDialog>
+  );
 }
 
 interface VariableDialogProps {
