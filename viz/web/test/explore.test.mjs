@@ -10,7 +10,8 @@ const { locateError, checkableText } = await load("ui/query-editor/error-positio
 const { positionAt } = await load("ui/query-editor/logql-position");
 const { highlightsOf, splitMatches } = await load("ui/logs/highlight");
 const { printable, indentJson } = await load("ui/logs/text");
-const { buildQuery, formatFilter, parseFilter } = await load("pages/logs/search");
+const { buildQuery } = await load("pages/logs/search");
+const { formatFilter, parseFilter } = await load("pages/logs/filters");
 const { mergeArrivals } = await load("pages/logs/line-order");
 const builder = await load("pages/explore/builder-query");
 const { logRows, commonLabels } = await load("charts/panels/logs-rows");
@@ -75,7 +76,9 @@ test("words become line filters", () => {
   for (const [words, stages] of [
     ["", ""],
     ["a.b 404", ' |~ "(?i)a\\\\.b" |= "404"'],
-    ['"no route" -debug -1', ' |~ "(?i)no route" !~ "(?i)debug" |= "-1"'],
+    ['"no route" -debug -1', ' |~ "(?i)no route" !~ "(?i)debug" != "1"'],
+    ['-/healthz -10.0.0.7 -"1 2"', ' !~ "(?i)/healthz" != "10.0.0.7" != "1 2"'],
+    ['"-1" --force -> -', ' |= "-1" |~ "(?i)--force" |= "->" |= "-"'],
     ['{"1":2', ' |= "{\\"1\\":2"'],
     ["| json", " | json"],
   ])

@@ -16,12 +16,13 @@ import { QueryEditor } from "../../ui/query-editor";
 import { isLogQuery } from "../../ui/query-editor/tokens";
 import { EmptyState } from "../../ui/status";
 import { canChangeRules } from "../alerts/rights";
-import { bucketsOf } from "./buckets";
-import { Facets, shorten } from "./facets";
+import { Facets } from "./facets";
 import type { FeedOptions } from "./feed";
+import { FilterChips } from "./filter-chips";
+import { formatFilter, type LogFilter, parseFilter, withFilter, withToggledValue } from "./filters";
 import { Patterns } from "./patterns";
 import { Results } from "./results";
-import { buildQuery, formatFilter, type LogFilter, parseFilter } from "./search";
+import { buildQuery, type SearchParts } from "./search";
 import { TopValues } from "./top-values";
 import { VolumeChart } from "./volume";
 import { WidenedNotice, Widener } from "./widen";
@@ -47,7 +48,8 @@ export function LogConsole({ scope = {}, heading }: LogConsoleProps): VNode {
   const scoped = Object.entries(scope).map(
     ([name, value]): LogFilter => ({ source: "label", name, value, isNegated: false }),
   );
-  const query = buildQuery(text, [...scoped, ...filters]);
+  const base = buildQuery(text, scoped);
+  const query = buildQuery(base, filters);
   const exploreLink = link("/explore", { q: query, language: "logql", ...timeFields(selection) });
   const run = (typed: string) => {
     if (typed === text) setRunCount(runCount + 1);
@@ -59,9 +61,7 @@ export function LogConsole({ scope = {}, heading }: LogConsoleProps): VNode {
       <div class="log-head">
         {heading}
         <div class="actions log-filters">
-          {filters.map((filter) => (
-            <FilterChip key={formatFilter(filter)} filter={filter} />
-          ))}
+          <FilterChips filters={filters} onChange={setFilters} />
           <span class="hint grow one-line foldable" title={query}>
             <code>{query}</code>
           </span>
@@ -78,7 +78,10 @@ export function LogConsole({ scope = {}, heading }: LogConsoleProps): VNode {
         <ViewControls query={query} exploreLink={exploreLink} />
       </div>
       {isLogQuery(query) ? (
-        <Search {...{ query, selection, runCount }} sourceLabels={SOURCE_LABELS.filter((name) => !(name in scope))} />
+        <Search
+          {...{ query, base, filters, selection, runCount }}
+          sourceLabels={SOURCE_LABELS.filter((name) => !(name in scope))}
+        />
       ) : (
         <EmptyState title="This query returns numbers, not lines">
           <a href={exploreLink}>Show it as a chart in Explore.</a>
@@ -131,27 +134,24 @@ function SearchBox({ text, onRun }: { text: string; onRun(text: string): void })
   );
 }
 
-function FilterChip({ filter }: { filter: LogFilter }): VNode {
-  const words = `${filter.name} ${filter.isNegated ? "≠" : "="} ${shorten(filter.value)}`;
-  const remove = () => setFilters(urlFilters().filter((other) => formatFilter(other) !== formatFilter(filter)));
-  return (
-    <Button variant="chip" aria-label={`Remove the filter ${words}`} onClick={remove}>
-      {words} ×
-    </Button>
-  );
-}
-
-interface SearchProps {
+interface SearchProps extends SearchParts {
   query: string;
   selection: TimeSelection;
   runCount: number;
   sourceLabels: string[];
 }
 
-function Search({ query, selection, runCount, sourceLabels }: SearchProps): VNode {
+function Search({ query, base, filters, selection, runCount, sourceLabels }: SearchProps): VNode {
   const isOldestFirst = currentQuery().get("order") === "oldest";
   const isLive = selection.fixed === null && !isOldestFirst;
-  const search: FeedOptions = { query, window: () => bucketsOf(selection), isOldestFirst, isLive };
+  const search: FeedOptions & SearchParts = {
+    query,
+    base,
+    filters,
+    window: () => currentWindow(selection),
+    isOldestFirst,
+    isLive,
+  };
   const searchKey = JSON.stringify([query, selectionKey(selection), runCount]);
   const view = urlView();
   if (currentQuery().has("widen")) return <Widener query={query} window={currentWindow(selection)} />;
@@ -163,7 +163,7 @@ function Search({ query, selection, runCount, sourceLabels }: SearchProps): VNod
         onZoom={({ fromMs, toMs }) => selectTime(fixedAt(selection, { from: fromMs, to: toMs }), "push")}
       />
       <div class="log-body">
-        <Facets search={search} searchKey={searchKey} onFilter={addFilter} />
+        <Facets search={search} searchKey={searchKey} onFilter={addFilter} onToggle={toggleValue} />
         {view === "lines" && (
           <Results
             key={`${searchKey}${isOldestFirst}`}
@@ -174,12 +174,12 @@ function Search({ query, selection, runCount, sourceLabels }: SearchProps): VNod
           />
         )}
         {view === "patterns" && (
-          <Patterns {...{ query, selection, searchKey }} onFilter={addFilter} onOpen={showLines} />
+          <Patterns {...{ query, filters, selection, searchKey }} onFilter={addFilter} onOpen={showLines} />
         )}
         {view === "top" && (
           <TopValues
             {...{ search, searchKey }}
-            name={currentQuery().get("field") || "service_name"}
+            name={urlField()}
             onName={(field) => setQuery({ field }, "push")}
             onFilter={addFilter}
           />
@@ -194,26 +194,37 @@ function urlView(): string {
   return Object.hasOwn(VIEWS, view) ? view : "lines";
 }
 
-/** Goes from a summary to its lines, in one step of the history. */
-function showLines(filters: LogFilter[]): void {
-  const query = new URLSearchParams(currentQuery());
-  query.delete("show");
-  for (const filter of filters) query.append("filter", formatFilter(filter));
-  replaceQuery(query, "push");
+/** As a parser would name it: `http.status` is `http_status`. */
+function urlField(): string {
+  return (currentQuery().get("field") || "service_name").replace(/\W/gu, "_").replace(/^\d/, "_$&");
 }
 
 function urlFilters(): LogFilter[] {
   return [...new Set(currentQuery().getAll("filter"))].flatMap((text) => parseFilter(text) ?? []);
 }
 
-/** A filter replaces one with the same name and value, which would repeat or contradict it. */
+/** Goes from a summary to its lines, in one step of the history. */
+function showLines(filter: LogFilter): void {
+  const query = queryWithFilters(withFilter(urlFilters(), filter));
+  query.delete("show");
+  replaceQuery(query, "push");
+}
+
 function addFilter(filter: LogFilter): void {
-  setFilters([...urlFilters().filter(({ name, value }) => name !== filter.name || value !== filter.value), filter]);
+  setFilters(withFilter(urlFilters(), filter));
+}
+
+function toggleValue(filter: LogFilter): void {
+  setFilters(withToggledValue(urlFilters(), filter));
 }
 
 function setFilters(filters: LogFilter[]): void {
+  replaceQuery(queryWithFilters(filters), "push");
+}
+
+function queryWithFilters(filters: LogFilter[]): URLSearchParams {
   const query = new URLSearchParams(currentQuery());
   query.delete("filter");
   for (const filter of filters) query.append("filter", formatFilter(filter));
-  replaceQuery(query, "push");
+  return query;
 }

@@ -1,4 +1,5 @@
 // The labels and fields of a search. Each opens to its most frequent values, which a click turns into a filter.
+// Its values are counted without its own chosen ones, so that more can be chosen.
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
@@ -9,15 +10,19 @@ import { Hint } from "../../ui/status";
 import { sentence } from "../../ui/text";
 import { useExpanded } from "../../ui/use-expanded";
 import type { FeedOptions } from "./feed";
+import { type Facet, loadFacets } from "./fields";
+import { choosesValueOf, isChosen, type LogFilter } from "./filters";
 import { isFormat, LOG_FORMATS } from "./formats";
-import { type Facet, loadFacets, loadTopValues } from "./requests";
-import type { LogFilter } from "./search";
+import { loadTopValues } from "./requests";
+import { LEVEL_FIELD, type SearchParts } from "./search";
 
 interface FacetsProps {
-  search: FeedOptions;
+  search: FeedOptions & SearchParts;
   /** Changes when the search does. */
   searchKey: string;
   onFilter(filter: LogFilter): void;
+  /** Chooses a value, or ends its choice. */
+  onToggle(filter: LogFilter): void;
 }
 
 const NAMES_SHOWN = 15;
@@ -68,9 +73,7 @@ function FacetGroup({ title, facets, ...props }: FacetsProps & { title: string; 
   if (facets.length === 0) return null;
 
   // The level is the most useful field, so it is never among the hidden ones.
-  const sorted = facets
-    .slice()
-    .sort((a, b) => Number(b.name === "detected_level") - Number(a.name === "detected_level"));
+  const sorted = facets.slice().sort((a, b) => Number(b.name === LEVEL_FIELD) - Number(a.name === LEVEL_FIELD));
   return (
     <div>
       <h2 class="log-facet-title">{title}</h2>
@@ -83,7 +86,7 @@ function FacetGroup({ title, facets, ...props }: FacetsProps & { title: string; 
             onClick={() => expanded.toggle(facet.name)}
           >
             <span title={facet.name}>{facet.name}</span>
-            <span title={counted(facet.cardinality, "value")}>{facet.cardinality.toLocaleString("en")}</span>
+            <ValueCount facet={facet} filters={props.search.filters} />
           </button>
           {expanded.has(facet.name) && <FacetValues facet={facet} {...props} />}
         </div>
@@ -97,9 +100,17 @@ function FacetGroup({ title, facets, ...props }: FacetsProps & { title: string; 
   );
 }
 
-function FacetValues({ facet, search, searchKey, onFilter }: FacetsProps & { facet: Facet }): VNode {
+/** The matching lines have only the chosen values, so they do not tell how many there are to choose from. */
+function ValueCount({ facet, filters }: { facet: Facet; filters: readonly LogFilter[] }): VNode {
+  const chosenCount = filters.filter((filter) => choosesValueOf(filter, facet)).length;
+  if (chosenCount > 0) return <span>{chosenCount} selected</span>;
+  return <span title={counted(facet.cardinality, "value")}>{facet.cardinality.toLocaleString("en")}</span>;
+}
+
+function FacetValues({ facet, search, searchKey, onFilter, onToggle }: FacetsProps & { facet: Facet }): VNode {
+  const widened = { base: search.base, filters: search.filters.filter((filter) => !choosesValueOf(filter, facet)) };
   const { data, error } = useQuery(
-    (signal) => loadTopValues(facet, { query: search.query, window: search.window(), limit: VALUES_MAX }, signal),
+    (signal) => loadTopValues(facet, { search: widened, window: search.window(), limit: VALUES_MAX }, signal),
     [searchKey, facet.source],
     { everyMs: search.isLive ? LIVE_EVERY_MS : undefined },
   );
@@ -116,7 +127,12 @@ function FacetValues({ facet, search, searchKey, onFilter }: FacetsProps & { fac
     <ul aria-label={`Values of ${facet.name}`}>
       {data.values.map(({ value, lines, missed_lines_max }) => (
         <li key={value}>
-          <button type="button" class="log-facet-value" onClick={() => onFilter(filterOf(value, false))}>
+          <button
+            type="button"
+            class="log-facet-value"
+            aria-pressed={isChosen(search.filters, filterOf(value, false))}
+            onClick={() => onToggle(filterOf(value, false))}
+          >
             <span title={shorten(value)}>{shorten(value)}</span>
             <span>{atLeast(lines, missed_lines_max)}</span>
           </button>

@@ -9,7 +9,7 @@ import { get, post, ResponseError } from "../../api/client";
 import { now } from "../../api/clock";
 import type { TimeWindow } from "../../app/time-window";
 import { millisecondsOf } from "../../ui/logs/text";
-import { mergeArrivals } from "./line-order";
+import { mergeArrivals, withoutExpired } from "./line-order";
 import { type KeyedLine, keyedLine, type LinePage, loadPage } from "./requests";
 
 export interface FeedOptions {
@@ -120,8 +120,8 @@ export class LogFeed {
       if (tail.dropped > 0 || (tail.has_more && tail.lines.length > PAGE_LINES)) return false;
 
       const { from } = window();
-      const arrived = tail.lines.map(keyedLine).filter(({ timeNs }) => millisecondsOf(timeNs) >= from);
-      const { lines, hasMore } = mergeArrivals(this.state.peek(), arrived, LIVE_LINES_MAX);
+      const merged = mergeArrivals(this.state.peek(), tail.lines.map(keyedLine), LIVE_LINES_MAX);
+      const { lines, hasMore } = withoutExpired(merged, ({ timeNs }) => millisecondsOf(timeNs) < from);
       this.update({ lines, hasMore, warnings: tail.warnings });
       this.cursor = tail.cursor;
       if (!tail.has_more) return true;

@@ -12,11 +12,14 @@ import { printable } from "../../ui/logs/text";
 import { Notice } from "../../ui/status";
 import { sentence } from "../../ui/text";
 import { FilterButton } from "./facets";
+import { loadLineFields } from "./fields";
+import type { FieldSource, LogFilter } from "./filters";
 import { type KeyedLine, loadContext } from "./requests";
-import type { LogFilter } from "./search";
 
 interface LineDetailsProps {
   line: KeyedLine;
+  /** The search without its clicked filters. */
+  base: string;
   highlights: readonly Highlight[];
   onFilter(filter: LogFilter): void;
 }
@@ -24,18 +27,11 @@ interface LineDetailsProps {
 /** The number of lines on each side, after each click. */
 const CONTEXT_COUNTS = [0, 5, 25, 100];
 
-export function LineDetails({ line, highlights, onFilter }: LineDetailsProps): VNode {
+export function LineDetails({ line, base, highlights, onFilter }: LineDetailsProps): VNode {
   const [step, setStep] = useState(0);
-  const filterButtons = ({ name, value, isLabel }: LineField) => {
-    const source = isLabel && line.stream[name] === value ? "label" : "field";
-    return [false, true].map((isNegated) => (
-      <FilterButton key={isNegated} filter={{ source, name, value, isNegated }} onFilter={onFilter} />
-    ));
-  };
-
   return (
     <>
-      <FieldList line={line} actions={filterButtons} />
+      <LineFields {...{ line, base, onFilter }} />
       <Actions>
         <Button aria-expanded={step > 0} onClick={() => setStep(step > 0 ? 0 : 1)}>
           {step > 0 ? "Hide" : "Show"} surrounding lines
@@ -52,7 +48,33 @@ export function LineDetails({ line, highlights, onFilter }: LineDetailsProps): V
   );
 }
 
-function Context({ line, highlights, count }: Omit<LineDetailsProps, "onFilter"> & { count: number }): VNode {
+function LineFields({ line, base, onFilter }: Omit<LineDetailsProps, "highlights">): VNode {
+  const { data: parsed = [], error, isLoading } = useQuery((signal) => loadLineFields(line, base, signal), []);
+  const metadata = Object.entries(line.fields).filter(([name]) => !line.parsedNames.includes(name));
+  const fields = Object.fromEntries([...metadata, ...parsed.map(({ name, value }) => [name, value])]);
+
+  const sourceOf = ({ name, value, isLabel }: LineField): FieldSource => {
+    if (isLabel && line.stream[name] === value) return "label";
+    return parsed.find((field) => field.name === name)?.source ?? "field";
+  };
+  const filterButtons = (field: LineField) =>
+    [false, true].map((isNegated) => {
+      const filter = { source: sourceOf(field), name: field.name, value: field.value, isNegated };
+      return <FilterButton key={isNegated} filter={filter} onFilter={onFilter} />;
+    });
+  return (
+    <div aria-busy={isLoading}>
+      <FieldList line={{ ...line, fields }} actions={filterButtons} />
+      {error !== null && <Notice tone="alarm">Cannot load the line's fields. {sentence(error)}</Notice>}
+    </div>
+  );
+}
+
+function Context({
+  line,
+  highlights,
+  count,
+}: Pick<LineDetailsProps, "line" | "highlights"> & { count: number }): VNode {
   const { data, error } = useQuery((signal) => loadContext(line, count, signal), [count], { keepsData: true });
   return (
     <>

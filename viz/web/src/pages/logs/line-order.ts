@@ -29,6 +29,12 @@ export function mergeArrivals<Line extends Keyed>(
   return { lines: lines.slice(0, countMax), hasMore: run.hasMore || lines.length > countMax };
 }
 
+/** Removes the lines that a live range has left behind. Any that are older still are outside it too. */
+export function withoutExpired<Line>(run: LineRun<Line>, isExpired: (line: Line) => boolean): LineRun<Line> {
+  const first = run.lines.findIndex(isExpired);
+  return first < 0 ? run : { lines: run.lines.slice(0, first), hasMore: false };
+}
+
 /** A key is `TIME.SOURCE.POSITION`: 3 unsigned numbers without leading zeros, of which the source is hexadecimal. */
 function compare(keyA: string, keyB: string): number {
   const partsB = keyB.split(".");

@@ -12,24 +12,25 @@ import { printable } from "../../ui/logs/text";
 import { Hint, Tag } from "../../ui/status";
 import { bucketsOf } from "./buckets";
 import { LIVE_EVERY_MS, shorten } from "./facets";
+import { type LogFilter, patternFilter } from "./filters";
 import { loadPatterns } from "./requests";
-import type { LogFilter } from "./search";
 import { LineShare, SummarySheet } from "./summary-sheet";
 
 interface PatternsProps {
   query: string;
+  filters: readonly LogFilter[];
   selection: TimeSelection;
   /** Changes when the search does. */
   searchKey: string;
   onFilter(filter: LogFilter): void;
-  /** Shows the lines that pass these filters. */
-  onOpen(filters: LogFilter[]): void;
+  /** Shows the lines that pass this filter. */
+  onOpen(filter: LogFilter): void;
 }
 
 const PATTERNS_MAX = 1000;
 const PAGE_SIZE = 100;
 
-export function Patterns({ query, selection, searchKey, ...actions }: PatternsProps): VNode {
+export function Patterns({ query, selection, searchKey, ...rowProps }: PatternsProps): VNode {
   const [shownCount, setShownCount] = useState(PAGE_SIZE);
   const [isRarestFirst, setRarestFirst] = useState(false);
   const { data, error } = useQuery(
@@ -66,7 +67,7 @@ export function Patterns({ query, selection, searchKey, ...actions }: PatternsPr
               key={`${pattern.service_name} ${pattern.id}`}
               pattern={pattern}
               total={data.lines}
-              {...actions}
+              {...rowProps}
             />
           ))}
         </ol>
@@ -80,15 +81,13 @@ export function Patterns({ query, selection, searchKey, ...actions }: PatternsPr
   );
 }
 
-interface PatternRowProps extends Pick<PatternsProps, "onFilter" | "onOpen"> {
+interface PatternRowProps extends Pick<PatternsProps, "filters" | "onFilter" | "onOpen"> {
   pattern: LogPattern;
   total: number;
 }
 
-function PatternRow({ pattern, total, onFilter, onOpen }: PatternRowProps): VNode {
+function PatternRow({ pattern, total, filters, onFilter, onOpen }: PatternRowProps): VNode {
   const [isOpen, setOpen] = useState(false);
-  const filter: LogFilter = { source: "pattern", name: "pattern", value: pattern.pattern, isNegated: false };
-  const service: LogFilter = { source: "label", name: "service_name", value: pattern.service_name, isNegated: false };
   return (
     <li class="log-pattern">
       <LineShare lines={pattern.lines} total={total} />
@@ -101,13 +100,14 @@ function PatternRow({ pattern, total, onFilter, onOpen }: PatternRowProps): VNod
           <Button variant="plain" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
             Samples
           </Button>
-          <Button variant="plain" onClick={() => onOpen([service, filter])}>
+          <Button variant="plain" onClick={() => onOpen(patternFilter(pattern, false, filters))}>
             Show lines
           </Button>
-          <Button variant="plain" onClick={() => onFilter({ ...filter, isNegated: true })}>
+          <Button variant="plain" onClick={() => onFilter(patternFilter(pattern, true, filters))}>
             Hide
           </Button>
         </Actions>
+        {pattern.is_ambiguous && <Hint>Show lines and Hide also act on some lines of a similar pattern.</Hint>}
       </div>
       {isOpen && (
         <div class="log-samples">

@@ -4,15 +4,18 @@ import { post, postJson } from "../../api/client";
 import type { LogLine as ApiLine, LogPatternList, LogTopList } from "../../api/generated";
 import type { TimeWindow } from "../../app/time-window";
 import type { LogLine } from "../../dashboards/frame";
-import { type DetectedField, postCompatible } from "../../ui/query-editor/lookups";
-import { detectFields, isFormat } from "./formats";
-import { type FieldName, type FieldSource, IGNORE_ERRORS, parserStage, selectorOf } from "./search";
+import { postCompatible } from "../../ui/query-editor/lookups";
+import { type BucketRun, type Buckets, runsOf } from "./buckets";
+import type { FieldName } from "./filters";
+import { LEVEL_FIELD, lineCount, queryWithField, type SearchParts } from "./search";
 
 export interface KeyedLine extends LogLine {
   /** Identifies the line, and orders lines with equal timestamps. */
   key: string;
   /** The labels of its stream as they are stored, whatever the pipeline did to them. */
   stream: Record<string, string>;
+  /** Those of its fields that the pipeline has extracted. */
+  parsedNames: string[];
 }
 
 export interface LinePage {
@@ -30,10 +33,6 @@ export interface PageRequest {
   after?: string | undefined;
 }
 
-export interface Buckets extends TimeWindow {
-  stepMs: number;
-}
-
 export interface Volume extends Buckets {
   /** The number of lines in each bucket, by level. */
   counts: Map<string, number[]>;
@@ -41,20 +40,13 @@ export interface Volume extends Buckets {
   bytesRead: number;
 }
 
-export interface Facet extends FieldName {
-  cardinality: number;
-}
-
-interface MetricResponse<Points> {
+interface CountResponse {
   data: {
-    result: ({ metric: Record<string, string> } & Points)[];
+    result: { metric: Record<string, string>; values: [number, string][] }[];
     stats?: { summary?: { totalBytesProcessed?: number } };
   };
   warnings?: string[];
 }
-
-/** The fields are taken from this many of the newest lines. */
-export const FIELD_SAMPLE_LINES = 200;
 
 export async function loadPage(request: PageRequest, signal: AbortSignal): Promise<LinePage> {
   const { query, window, isOldestFirst, limit, after = null } = request;
@@ -72,56 +64,28 @@ export async function loadContext({ stream, key }: KeyedLine, count: number, sig
 
 export async function loadVolume(query: string, buckets: Buckets, signal: AbortSignal): Promise<Volume> {
   const { from, to, stepMs } = buckets;
-  const fields = {
-    query: `sum by (detected_level) (${lineCount(query, stepMs)})`,
-    start: justBefore(from + stepMs),
-    end: justBefore(to),
-    step: `${stepMs}ms`,
-  };
-  type Response = MetricResponse<{ values: [number, string][] }>;
-  const { data, warnings = [] } = await postCompatible<Response>("/loki/api/v1/query_range", fields, signal);
+  const responses = await Promise.all(runsOf(buckets).map((run) => countLines(query, run, signal)));
 
   const counts = new Map<string, number[]>();
-  for (const { metric, values } of data.result) {
-    const level = metric["detected_level"] ?? "unknown";
+  for (const { metric, values } of responses.flatMap(({ data }) => data.result)) {
+    const level = metric[LEVEL_FIELD] ?? "unknown";
     const row = counts.get(level) ?? new Array<number>((to - from) / stepMs).fill(0);
-    for (const [seconds, count] of values) row[Math.round((seconds * 1000 - from) / stepMs) - 1]! += Number(count);
+    for (const [seconds, count] of values) row[bucketEndingAt(Math.round(seconds * 1000), buckets)]! += Number(count);
     counts.set(level, row);
   }
-  return { ...buckets, counts, warnings, bytesRead: data.stats?.summary?.totalBytesProcessed ?? 0 };
-}
 
-export async function loadFacets(query: string, window: TimeWindow, signal: AbortSignal): Promise<Facet[]> {
-  const load = <T>(route: string, fields: Record<string, string | number>) =>
-    postCompatible<T>(`/loki/api/v1/${route}`, { ...fields, ...bounds(window) }, signal);
-  const [{ detectedLabels = [] }, { fields = [] }, { lines }] = await Promise.all([
-    load<{ detectedLabels?: DetectedField[] }>("detected_labels", { query: selectorOf(query) }),
-    load<{ fields?: DetectedField[] }>("detected_fields", { query, line_limit: FIELD_SAMPLE_LINES }),
-    loadPage({ query, window, isOldestFirst: false, limit: FIELD_SAMPLE_LINES }, signal),
-  ]);
-
-  const facet = ({ label, cardinality }: DetectedField, source: FieldSource) => ({ name: label, cardinality, source });
-  const parserOf = ({ parsers }: DetectedField) => parsers?.find((name) => name === "json" || name === "logfmt");
-
-  // Once a filter has put a format's stage into the query, the broker reports its fields too.
-  const recognised = detectFields(lines.map(({ text }) => text));
-  const others = fields.filter(({ label }) => !recognised.some(({ name }) => name === label));
-  return [
-    ...detectedLabels.map((label) => facet(label, "label")),
-    ...recognised,
-    ...others.map((field) => facet(field, parserOf(field) ?? "field")),
-  ].filter(({ name }) => !name.startsWith("__"));
+  const warnings = [...new Set(responses.flatMap((response) => response.warnings ?? []))];
+  const bytesRead = responses.reduce((sum, { data }) => sum + (data.stats?.summary?.totalBytesProcessed ?? 0), 0);
+  return { ...buckets, counts, warnings, bytesRead };
 }
 
 /** Returns the most frequent values of a label or field, with their numbers of lines. */
 export function loadTopValues(
-  { source, name }: FieldName,
-  { query, window, limit }: Pick<PageRequest, "query" | "window" | "limit">,
+  field: FieldName,
+  { search, window, limit }: { search: SearchParts; window: TimeWindow; limit: number },
   signal: AbortSignal,
 ): Promise<LogTopList> {
-  const stage = parserStage(source);
-  const isParsed = isFormat(source) && query.includes(stage);
-  const params = { query: isParsed ? query : query + stage, field: name, ...bounds(window), limit };
+  const params = { query: queryWithField(search, field), field: field.name, ...bounds(window), limit };
   return post("/api/strobe/v1/logs/top", params, signal);
 }
 
@@ -132,7 +96,7 @@ export function loadPatterns(
 ): Promise<LogPatternList> {
   return post(
     "/api/strobe/v1/logs/patterns",
-    { query, ...bounds(buckets), step: `${buckets.stepMs}ms`, limit },
+    { query, ...bounds(buckets.window), step: `${buckets.stepMs}ms`, limit },
     signal,
   );
 }
@@ -145,15 +109,27 @@ export function keyedLine(line: ApiLine): KeyedLine {
   if (line.gap) fields["strobe_gap"] = "true";
   if (line.truncated) fields["strobe_truncated"] = "true";
   if (line.restamped) fields["strobe_restamped"] = "true";
-  return { key, stream, timeNs: line.time_ns, text: line.line, labels: line.labels ?? stream, fields };
+  const parsedNames = Object.keys(line.parsed);
+  return { key, stream, timeNs: line.time_ns, text: line.line, labels: line.labels ?? stream, fields, parsedNames };
 }
 
-function lineCount(query: string, rangeMs: number): string {
-  return `count_over_time(${query}${IGNORE_ERRORS} [${rangeMs}ms])`;
-}
-
-function bounds({ from, to }: TimeWindow): { start: string; end: string } {
+export function bounds({ from, to }: TimeWindow): { start: string; end: string } {
   return { start: `${from}000000`, end: `${to}000000` };
+}
+
+function countLines(query: string, { from, to, stepMs }: BucketRun, signal: AbortSignal): Promise<CountResponse> {
+  const fields = {
+    query: `sum by (${LEVEL_FIELD}) (${lineCount(query, `${stepMs}ms`)})`,
+    start: justBefore(from + stepMs),
+    end: justBefore(to),
+    step: `${stepMs}ms`,
+  };
+  return postCompatible("/loki/api/v1/query_range", fields, signal);
+}
+
+/** The index of the bar that a step with this end belongs to. */
+function bucketEndingAt(endMs: number, { from, stepMs }: Buckets): number {
+  return Math.max(0, Math.ceil((endMs - from) / stepMs) - 1);
 }
 
 /** A log query includes its start, but a metric query's range includes its end. 1 ns makes up the difference. */

@@ -14,13 +14,14 @@ import { useExpanded } from "../../ui/use-expanded";
 import { useVirtualList } from "../../ui/virtual-list";
 import { DownloadButton } from "./download-button";
 import { type FeedOptions, type FeedState, LogFeed } from "./feed";
+import type { LogFilter } from "./filters";
 import { LineDetails } from "./line-details";
 import type { KeyedLine } from "./requests";
-import type { LogFilter } from "./search";
+import type { SearchParts } from "./search";
 
 interface ResultsProps {
   /** Read once. Another search needs another `key`. */
-  search: FeedOptions;
+  search: FeedOptions & SearchParts;
   /** The labels that say where a line comes from. */
   sourceLabels: string[];
   onFilter(filter: LogFilter): void;
@@ -59,7 +60,7 @@ export function Results({ search, sourceLabels, onFilter, onReverse }: ResultsPr
       </header>
       <Problems {...state} />
       {state.lines.length > 0 && (
-        <LineList key={`${resumeCount} ${state.removedCount}`} {...{ feed, sourceLabels, onFilter }} />
+        <LineList key={`${resumeCount} ${state.removedCount}`} {...{ feed, search, sourceLabels, onFilter }} />
       )}
       {state.lines.length === 0 && state.isLoading && <Loading />}
       {state.lines.length === 0 && !state.isLoading && !state.error && (
@@ -126,11 +127,7 @@ function Problems({ error, warnings }: FeedState): VNode {
   );
 }
 
-function LineList({
-  feed,
-  sourceLabels,
-  onFilter,
-}: Pick<ResultsProps, "sourceLabels" | "onFilter"> & { feed: LogFeed }) {
+function LineList({ feed, search, sourceLabels, onFilter }: Omit<ResultsProps, "onReverse"> & { feed: LogFeed }) {
   const { lines, hasMore, isLoading, error } = feed.state.value;
   const highlights = useMemo(() => highlightsOf(feed.options.query), [feed]);
   const expanded = useExpanded();
@@ -159,7 +156,7 @@ function LineList({
     return (
       <div key={line.key} ref={list.measure} data-index={index}>
         <LineRow {...{ line, highlights, source, isExpanded, onToggle }} indentsJson={isExpanded}>
-          <LineDetails {...{ line, highlights, onFilter }} />
+          <LineDetails base={search.base} {...{ line, highlights, onFilter }} />
         </LineRow>
       </div>
     );

@@ -11,6 +11,8 @@ import { counted, format, span } from "../../ui/format";
 import { Hint } from "../../ui/status";
 import { joinFacts, sentence } from "../../ui/text";
 import { bucketsOf } from "./buckets";
+import { PanelLink } from "./panel-link";
+import { countPanel } from "./panels";
 import { loadVolume, type Volume } from "./requests";
 
 interface VolumeChartProps {
@@ -93,6 +95,7 @@ export function VolumeChart({ query, selection, searchKey, onZoom }: VolumeChart
           {data && joinFacts(...data.warnings)}
         </Hint>
         <p class="hint foldable">{data && joinFacts(`${span(data.stepMs)} per bar`, cost)}</p>
+        <div class="foldable">{error === null && <PanelLink subject="count" panel={countPanel(query)} />}</div>
       </div>
       {error === null && <StandalonePanel panel={PANEL} data={panelData} height={HEIGHT_PX} onZoom={onZoom} />}
     </section>
