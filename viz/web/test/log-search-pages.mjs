@@ -213,7 +213,7 @@ async function clickInLine({ page, random, found, history }) {
   assert.ok(await hasChip(page, filter));
 }
 
-async function clickTopValue({ page, random, found, history }) {
+async function clickTopValue({ page, random, chips, found, history }) {
   const name = random.pick(offeredNames(found));
   const counts = countValues(name, found);
   const [value, count] = random.pick(counts);
@@ -228,7 +228,11 @@ async function clickTopValue({ page, random, found, history }) {
     counts.flatMap(([text, lines]) => [`${lines}`, text]),
   );
   await filterButton(page.locator(".log-summaries"), { name, value, isNegated }).click();
-  await expectCount(page, isNegated ? found.length - count : count);
+
+  // Hiding the only chosen value reverses its filter, which shows the other values.
+  const chosen = chips.filter((chip) => chip.name === name && !chip.isNegated);
+  const isReversed = isNegated && chosen.length === 1;
+  if (!isReversed) await expectCount(page, isNegated ? found.length - count : count);
   await until("the filter has a chip", () => hasChip(page, { name, value, isNegated }));
   await page.getByRole("radio", { name: "Lines" }).click();
 }
