@@ -6,8 +6,7 @@ import { toneOf } from "./alert-summary";
 import type { FiringAlert } from "./generated";
 
 /** Such as "Recovering since 14:02", or null while the condition holds. The summary then describes the past. */
-export function recoveryText(alert: FiringAlert): string | null {
-  const sinceMs = (alert as { recovering_since_ms?: number | null }).recovering_since_ms;
+export function recoveryText({ recovering_since_ms: sinceMs }: FiringAlert): string | null {
   return sinceMs ? `Recovering since ${shortTime(sinceMs)}` : null;
 }
 

@@ -46,6 +46,20 @@ test("the fleet's containers have their limits and throttling, and lead to their
   await visit("#/", act, { axe: true });
 });
 
+test("on a phone, a container has its host under its name, and lost hosts are named", async () => {
+  await writeContainers();
+  const lost = [{ id: "1", instance: "db-9", state: "lost" }];
+  const prepare = (page) => page.route("**/api/strobe/v1/hosts", (route) => route.fulfill({ json: lost }));
+  const act = async (page) => {
+    await link(page.getByRole("rowheader", { name: "api" }), HOST).waitFor();
+    await page.getByText(/^The containers of \d lost hosts? are old or missing: db-9/).waitFor();
+    await link(page, "File systems").click();
+    await page.getByText(/^The file systems of \d lost hosts? are old or missing: db-9/).waitFor();
+    await checkLayouts(page, "lost-hosts", ".notice");
+  };
+  await visit("#/containers", act, { prepare, axe: true, viewport: { width: 360, height: 740 } });
+});
+
 test("a fleet with too many containers lists those of some hosts", async () => {
   await writeContainers();
 

@@ -102,6 +102,23 @@ test("a host that has reported for 10 minutes of a day has its averages over tho
     assertShows(rowNamed(await readTable(tableOf(page, "process")), "steady").CPU, cpu);
   }));
 
+test("a brief writer is not taken for a named process, and one with a single sample shows its CPU time", async () => {
+  const toMs = PAST_MS - 36 * HOUR_MS;
+  const past = seriesOver({ toMs, seconds: 600, intervalS: 5 });
+  const editor = { comm: "editor", pid: "500" };
+  const hog = past("strobe_process_cpu_seconds_total", { comm: "hog", pid: "600" }, () => 8);
+  await strobe.writeAll([
+    ...[editor, { comm: "other" }].map((labels) => past("strobe_process_cpu_seconds_total", labels, (s) => s / 100)),
+    past("strobe_process_written_bytes_total", editor, (second) => 1024 * second),
+    past("strobe_process_written_bytes_total", { comm: "other" }, (second) => 100 * MIB * spike(second)),
+    { ...hog, samples: hog.samples.slice(60, 61) },
+  ]);
+  await visitHost(toMs - 10 * MINUTE_MS, toMs, async (page) => {
+    await page.locator(".host-tile[data-name=Disks]", { hasText: /Unknown process 5(\.00)? MiB\/s/ }).waitFor();
+    assert.equal(rowNamed(await readTable(tableOf(page, "process")), "hog").CPU, "8 s in total");
+  });
+});
+
 test("processes are summed by name, sorted and searched, and a row opens its charts and logs", async () => {
   const streams = [
     { stream: { instance: "web-1", service_name: "backup" }, values: [[`${SPIKE.toMs}000000`, "backup: done"]] },
