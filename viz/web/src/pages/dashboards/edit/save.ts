@@ -37,7 +37,7 @@ export async function saveEdit(edit: DashboardEdit): Promise<SaveOutcome> {
     const isChanged = !isSameJson(draft, upgradeDashboard(parent.dashboard));
     const dashboard = { ...(isChanged ? draft : (parent.dashboard as object)), uid: base.uid };
     try {
-      const body = { dashboard, message, base_version: parent.version, ...(folder !== undefined && { folder }) };
+      const body = { dashboard, message, base_version: parent.version, folder: folder ?? parent.folder };
       return { version: (await saveDashboard(body)).version, mergedWith: parent === base ? null : parent };
     } catch (error) {
       if (!hasStatus(error, 409) || attempt === ATTEMPTS_MAX) throw error;
