@@ -152,7 +152,8 @@ function Search({ query, base, filters, selection, runCount, sourceLabels }: Sea
     isOldestFirst,
     isLive,
   };
-  const searchKey = JSON.stringify([query, selectionKey(selection), runCount]);
+  const runKey = JSON.stringify([selectionKey(selection), runCount]);
+  const searchKey = runKey + query;
   const view = urlView();
   if (currentQuery().has("widen")) return <Widener query={query} window={currentWindow(selection)} />;
   return (
@@ -163,7 +164,7 @@ function Search({ query, base, filters, selection, runCount, sourceLabels }: Sea
         onZoom={({ fromMs, toMs }) => selectTime(fixedAt(selection, { from: fromMs, to: toMs }), "push")}
       />
       <div class="log-body">
-        <Facets search={search} searchKey={searchKey} onFilter={addFilter} onToggle={toggleValue} />
+        <Facets search={search} runKey={runKey} onFilter={addFilter} onToggle={toggleValue} />
         {view === "lines" && (
           <Results
             key={`${searchKey}${isOldestFirst}`}

@@ -14,12 +14,12 @@ import { type Facet, loadFacets } from "./fields";
 import { choosesValueOf, isChosen, type LogFilter } from "./filters";
 import { isFormat, LOG_FORMATS } from "./formats";
 import { loadTopValues } from "./requests";
-import { LEVEL_FIELD, type SearchParts } from "./search";
+import { LEVEL_FIELD, queryWithField, type SearchParts } from "./search";
 
 interface FacetsProps {
   search: FeedOptions & SearchParts;
-  /** Changes when the search does. */
-  searchKey: string;
+  /** Changes when the time does, or the same search is run again. */
+  runKey: string;
   onFilter(filter: LogFilter): void;
   /** Chooses a value, or ends its choice. */
   onToggle(filter: LogFilter): void;
@@ -31,13 +31,17 @@ const VALUE_LENGTH_MAX = 200;
 export const LIVE_EVERY_MS = 30_000;
 
 export function Facets(props: FacetsProps): VNode {
-  const { search, searchKey } = props;
+  const { search, runKey } = props;
   const [isOpen, setOpen] = useState(() => matchMedia("(min-width: 901px)").matches);
-  const { data, error } = useQuery((signal) => loadFacets(search.query, search.window(), signal), [searchKey], {
-    isEnabled: isOpen,
-    keepsData: true,
-    everyMs: search.isLive ? LIVE_EVERY_MS : undefined,
-  });
+  const { data, error } = useQuery(
+    (signal) => loadFacets(search.query, search.window(), signal),
+    [search.query, runKey],
+    {
+      isEnabled: isOpen,
+      keepsData: true,
+      everyMs: search.isLive ? LIVE_EVERY_MS : undefined,
+    },
+  );
 
   const facets = error === null ? (data ?? []) : [];
   return (
@@ -107,11 +111,11 @@ function ValueCount({ facet, filters }: { facet: Facet; filters: readonly LogFil
   return <span title={counted(facet.cardinality, "value")}>{facet.cardinality.toLocaleString("en")}</span>;
 }
 
-function FacetValues({ facet, search, searchKey, onFilter, onToggle }: FacetsProps & { facet: Facet }): VNode {
+function FacetValues({ facet, search, runKey, onFilter, onToggle }: FacetsProps & { facet: Facet }): VNode {
   const widened = { base: search.base, filters: search.filters.filter((filter) => !choosesValueOf(filter, facet)) };
   const { data, error } = useQuery(
     (signal) => loadTopValues(facet, { search: widened, window: search.window(), limit: VALUES_MAX }, signal),
-    [searchKey, facet.source],
+    [queryWithField(widened, facet), runKey],
     { everyMs: search.isLive ? LIVE_EVERY_MS : undefined },
   );
   if (error !== null) return <Hint>{sentence(error)}</Hint>;
