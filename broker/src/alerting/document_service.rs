@@ -6,7 +6,7 @@ use super::configuration::{OBJECT_AUTHOR, RESTORED, SENDING_OFF};
 use super::peer_service::AlertPeerService;
 use super::settings::{AlertSettings, EXTERNAL_URL_KEY};
 use crate::alerting::documents::{DocumentStamp, DocumentTable, ReloadScope};
-use crate::alerting::files::{self, LocalFiles, RoutingFiles};
+use crate::alerting::files::{self, LocalFiles, ROUTING_NAME, RoutingFiles};
 use crate::cluster::run::PlaneHandle;
 use crate::http::error::{ServiceError, UNCONFIRMED};
 use crate::metrics::query_service::QueryService;
@@ -210,7 +210,12 @@ impl DocumentService {
     ) -> Result<(), ServiceError> {
         self.change(|table, _| {
             let files = edit(table.added_channels().map(|stored| stored.content).as_ref())?;
-            files.as_ref().map(RoutingFiles::check).transpose().map_err(ServiceError::invalid)?;
+
+            // Nobody has seen the text that is made of these channels, so a position in it does not help.
+            files.as_ref().map(RoutingFiles::check).transpose().map_err(|why| {
+                let placed = why.strip_prefix(ROUTING_NAME).and_then(|rest| rest.split_once(": "));
+                ServiceError::invalid(placed.map_or(why.as_str(), |(_, message)| message))
+            })?;
             table.set_added_channels(files, &stamp(None, author));
             Ok(())
         })

@@ -298,6 +298,8 @@ impl LiveHost {
         let state = HostFreshness::of(&self.info, now_ms);
         let to_permille = |share: f64| round(share, 1e3);
         let to_percent = |share: f64| round(share, 1e2);
+        // As df does. The margin keeps an exact percentage from being raised by a rounding error.
+        let up_to_percent = |share: f64| (share * 1e2 - 1e-9).ceil().max(0.0) / 1e2;
         HostSummary {
             state: state.word(),
             last_seen_ms: (state != HostFreshness::Fresh).then_some(self.info.last_seen_ms),
@@ -307,7 +309,7 @@ impl LiveHost {
             mem: SummaryTotals::used(all.memory_total, available).map(to_permille),
             swap: SummaryTotals::used(all.swap_total, all.swap_free).map(to_permille),
             disk_busy: all.disk_busy.map(to_percent),
-            fs: all.filesystem.map(to_percent),
+            fs: all.filesystem.map(up_to_percent),
             rx: traffic.received.total().map(round_bytes),
             tx: traffic.sent.total().map(round_bytes),
             pressure: PressureSummary {

@@ -387,6 +387,7 @@ impl NewChannel {
                 }
                 // Alertmanager takes these only as numbers.
                 ("chat_id" | "message_thread_id", Ok(number)) => config[key] = number.into(),
+                ("message_thread_id", Err(_)) => return Err(bad_value(key, value, "a number")),
                 _ => config[key] = value.as_str().into(),
             }
         }

@@ -127,6 +127,7 @@ impl<'a> ParsedFields<'a> {
                 self.parsers.has_logfmt = true;
                 self.parsers.has_logfmt_for_objects = true;
                 self.parsers.is_logfmt_strict |= stage.is_strict;
+                self.parsers.keeps_logfmt_words |= stage.keeps_empty;
                 if stage.extractions.is_empty() {
                     self.sources.extend(demanded?.iter().map(by_own_name));
                 }

@@ -129,6 +129,8 @@ const PARSERS: &[&str] = &[
     "| logfmt --strict",
     "| logfmt --keep-empty",
     "| json | logfmt",
+    "| json | logfmt a",
+    "| json | logfmt --keep-empty",
     r#"| logfmt b="a", a="a_b""#,
     r#"| json a="a.b", b"#,
     r#"| json a="b[0]", b="a""#,

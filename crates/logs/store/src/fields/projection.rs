@@ -29,6 +29,8 @@ pub struct LineParsers {
     pub has_logfmt_for_objects: bool,
     /// Whether malformed logfmt is an error.
     pub is_logfmt_strict: bool,
+    /// Whether a word without `=` becomes a label.
+    pub keeps_logfmt_words: bool,
 }
 
 /// A field that a query reads.

@@ -77,9 +77,17 @@ pub(crate) fn reduce(
 impl LineReducer<'_> {
     fn reduce_line(&mut self) -> Option<()> {
         let parsers = self.projection.parsers;
+
+        // A line without `=` has no pair, whatever its variables are.
+        let is_logfmt_idle = || {
+            !parsers.has_logfmt_for_objects
+                || !parsers.is_logfmt_strict
+                    && !parsers.keeps_logfmt_words
+                    && !self.input.line.contains(&b'=')
+        };
         match self.input.line.trim_ascii_start().first() {
             _ if !parsers.has_json => self.reduce_logfmt(),
-            Some(b'{') if !parsers.has_logfmt_for_objects => {
+            Some(b'{') if is_logfmt_idle() => {
                 let path = KeyPath { matched: self.projection.names.start(), bytes: 0, depth: 0 };
                 self.pieces.push(KeptPiece::Punctuation(b'{'));
                 self.reduce_members(&mut JsonReader::new(self.input.line), path)?;

@@ -3,6 +3,7 @@
 import { type Binding, SelectField, TextField, useFields } from "../../ui/field";
 import { CodeList } from "../../ui/list";
 import { Tag } from "../../ui/status";
+import { parseMatcher, quotedMatcher, splitTerms, withoutBraces } from "../alerts/matchers";
 
 export const ROLES: Record<string, string> = {
   viewer: "Can view dashboards and alerts, and run queries.",
@@ -38,13 +39,13 @@ export function useRights(initial: Rights = { role: "viewer", only: null }): Edi
   const { values, bind } = useFields({ role: initial.role, only: initial.only ?? "" });
 
   // An administrator could lift any limit, so the broker accepts none.
-  const only = values.role === "administrator" ? null : values.only.trim() || null;
+  const only = values.role === "administrator" ? null : quotedLimit(values.only.trim()) || null;
   return { role: bind("role"), only: bind("only"), value: { role: values.role, only } };
 }
 
 export function RightsFields({ rights }: { rights: EditedRights }) {
   const { role } = rights.value;
-  const help = 'For example: team="shop", env=~"prod|staging". All matchers must match.';
+  const help = "For example: team=shop, env=~prod|staging. All matchers must match.";
   return (
     <>
       <SelectField label="Role" choices={ROLE_CHOICES} help={ROLES[role]} {...rights.role} />
@@ -53,4 +54,14 @@ export function RightsFields({ rights }: { rights: EditedRights }) {
       )}
     </>
   );
+}
+
+/** Adds the quotes that the broker needs. Anything else stays as it is, for the broker to judge. */
+function quotedLimit(typed: string): string {
+  const quoted = (term: string) => {
+    const matcher = /["'`]/.test(term) ? null : parseMatcher(term);
+    return matcher?.value ? quotedMatcher(matcher) : term;
+  };
+  const terms = splitTerms(withoutBraces(typed));
+  return terms.some((term) => quoted(term) !== term) ? terms.map(quoted).join(", ") : typed;
 }

@@ -9,6 +9,7 @@ import { useQuery } from "../../api/query";
 import { alertsLink } from "../../app/links";
 import { currentQuery } from "../../app/router";
 import { windowOf } from "../../app/time-window";
+import { timeZone } from "../../app/time-zone";
 import { duration, moment } from "../../ui/format";
 import { Disclosure, FactList, ListCard } from "../../ui/list";
 import { currentOffset, FilterBox, FilterChips, Pager } from "../../ui/list-controls";
@@ -45,7 +46,7 @@ export function HistorySection() {
   return (
     <div class="column">
       <div class="controls">
-        <Hint>Alerts that have fired, newest first, in this browser's time zone.</Hint>
+        <Hint>Alerts that have fired, newest first, in the time zone {timeZone.value}.</Hint>
         <FilterBox label={FILTER_LABEL} />
       </div>
       <QueryView subject="the history" query={history}>

@@ -2,12 +2,13 @@
 
 import type { ComponentType } from "preact";
 import { account } from "../../api/account";
+import { useQuery } from "../../api/query";
 import { alertsLink } from "../../app/links";
 import type { PageProps } from "../../app/router";
 import { Page } from "../../ui/page";
+import { QueryView } from "../../ui/query-view";
 import { Tabs } from "../../ui/tabs";
 import { ChannelsSection } from "./channels/section";
-import { EditorSection } from "./editor/section";
 import { FiringSection } from "./firing/section";
 import { HistorySection } from "./history";
 import { LinkSection } from "./link";
@@ -57,6 +58,16 @@ export default function AlertsPage({ params, query }: PageProps) {
       <Content />
       {may.read && <Limits />}
     </Page>
+  );
+}
+
+/** The editor is the largest section, and the least used. */
+function EditorSection() {
+  const editor = useQuery(() => import("./editor/section"), []);
+  return (
+    <QueryView subject="the rule editor" query={editor}>
+      {(loaded) => <loaded.EditorSection />}
+    </QueryView>
   );
 }
 

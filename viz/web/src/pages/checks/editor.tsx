@@ -7,6 +7,7 @@ import type { ListedCheck } from "../../api/generated";
 import { BROWSER_ZONE } from "../../app/time-zone";
 import { FormDialog, InfoDialog } from "../../ui/dialog";
 import { useFields } from "../../ui/field";
+import { withFormWords } from "../../ui/form-words";
 import { counted } from "../../ui/format";
 import { NeedsLink } from "../../ui/needs-link";
 import { Hint, Notice } from "../../ui/status";
@@ -15,7 +16,7 @@ import { confirmChange } from "../../ui/toast";
 import { currentZoneName } from "../alerts/zone-field";
 import { BrokerCommand, checksCommand, showOutcome } from "./commands";
 import { type CheckDraft, type CheckRequest, findDuplicate, requestOf, splitDraft } from "./draft";
-import { CheckFields } from "./fields";
+import { CheckFields, FIELD_LABELS } from "./fields";
 import { checkText } from "./job-name";
 
 interface CheckDialogProps {
@@ -64,7 +65,7 @@ export function CheckDialog({ checks, initial, edited, onMoved }: CheckDialogPro
     if (edited && isMoved(edited, request)) onMoved?.(request);
   };
   return (
-    <FormDialog title={title} verb={edited ? "Save" : "Add"} onSubmit={submit}>
+    <FormDialog title={title} verb={edited ? "Save" : "Add"} onSubmit={() => withFormWords(FIELD_LABELS, submit)}>
       {fields}
     </FormDialog>
   );
@@ -80,6 +81,7 @@ async function save(request: CheckRequest, edited: ListedCheck | undefined): Pro
   const replaces = edited?.instance === host && edited.check !== check ? edited.check : null;
   const outcome = await postForText("/api/strobe/v1/checks/add", { host, check, ...options, replaces });
   if (edited && edited.instance !== host) {
+    if (edited.is_paused) await postForText("/api/strobe/v1/checks/pause", { host, check });
     await postForText("/api/strobe/v1/checks/remove", { host: edited.instance, check: edited.check }).catch((error) => {
       throw new Error(`${outcome} The previous check could not be removed. ${errorSentence(error)}`);
     });
@@ -122,8 +124,10 @@ function SaveCommand({ checks, draft, edited }: Omit<CheckDialogProps, "initial"
   }
 
   const commands = requests.map(({ host, check, options }) => checksCommand("add", { check, host, ...options }));
-  if (edited && requests.some((request) => isMoved(edited, request)))
+  if (edited && requests.some((request) => isMoved(edited, request))) {
+    if (edited.is_paused) commands.push(...requests.map(({ host, check }) => checksCommand("pause", { check, host })));
     commands.push(checksCommand("remove", { check: edited.check, host: edited.instance }));
+  }
   const duplicates = requests.flatMap((request) => findDuplicate(checks, request, edited) ?? []);
   return (
     <>

@@ -15,6 +15,20 @@ interface FieldsProps {
   bind(key: keyof CheckDraft): Binding;
 }
 
+export const FIELD_LABELS = {
+  text: "Text in the body",
+  status: "Expected status",
+  redirects: "Redirects to follow",
+  timeout: "Timeout",
+  interval: "Interval",
+  pin: "Pinned certificate",
+  labels: "Labels",
+  cron: "Expression",
+  every: "Runs every",
+  grace: "Grace period",
+  zone: "Time zone",
+};
+
 const KIND_TITLES = Object.fromEntries(Object.entries(KINDS).map(([kind, { title }]) => [kind, title]));
 const SCHEDULES = { every: "Fixed period", cron: "Cron expression" };
 
@@ -35,24 +49,24 @@ export function CheckFields({ draft, bind, isNew }: FieldsProps & { isNew: boole
       {isJob && <ScheduleFields draft={draft} bind={bind} />}
       {options.includes("status") && (
         <>
-          <TextField label="Text in the body" placeholder="Any" {...bind("text")} />
+          <TextField label={FIELD_LABELS.text} placeholder="Any" {...bind("text")} />
           <FieldRow>
-            <TextField label="Expected status" placeholder="200-299" {...bind("status")} />
-            <TextField label="Redirects to follow" placeholder="10" {...bind("redirects")} />
+            <TextField label={FIELD_LABELS.status} placeholder="200-299" {...bind("status")} />
+            <TextField label={FIELD_LABELS.redirects} placeholder="10" {...bind("redirects")} />
           </FieldRow>
         </>
       )}
       {options.includes("timeout") && (
         <FieldRow>
-          <TextField label="Timeout" placeholder="Such as 10s" {...bind("timeout")} />
-          <TextField label="Interval" placeholder="Such as 5m" {...bind("interval")} />
+          <TextField label={FIELD_LABELS.timeout} placeholder="Such as 10s" {...bind("timeout")} />
+          <TextField label={FIELD_LABELS.interval} placeholder="Such as 5m" {...bind("interval")} />
         </FieldRow>
       )}
       {options.includes("pin") && (
-        <TextField label="Pinned certificate" placeholder="None, or a SHA-256 fingerprint" code {...bind("pin")} />
+        <TextField label={FIELD_LABELS.pin} placeholder="None, or a SHA-256 fingerprint" code {...bind("pin")} />
       )}
       <TextField
-        label="Labels"
+        label={FIELD_LABELS.labels}
         placeholder="Such as team=shop, env=prod"
         help="They route its alerts, and let accounts that are limited to them see it."
         {...bind("labels")}
@@ -107,7 +121,7 @@ function ScheduleFields({ draft, bind }: FieldsProps): VNode {
       {draft.schedule === "cron" ? (
         <FieldRow wide>
           <TextField
-            label="Expression"
+            label={FIELD_LABELS.cron}
             placeholder="30 2 * * *"
             help="As in a crontab, or in systemd's OnCalendar."
             code
@@ -117,10 +131,10 @@ function ScheduleFields({ draft, bind }: FieldsProps): VNode {
           <ZoneField {...bind("zone")} value={draft.zone || "UTC"} />
         </FieldRow>
       ) : (
-        <TextField label="Runs every" placeholder="Such as 1 day" required {...bind("every")} />
+        <TextField label={FIELD_LABELS.every} placeholder="Such as 1 day" required {...bind("every")} />
       )}
       <TextField
-        label="Grace period"
+        label={FIELD_LABELS.grace}
         placeholder="1h"
         help="How late a run may be, and how long it may take."
         {...bind("grace")}

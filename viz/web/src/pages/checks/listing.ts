@@ -3,10 +3,13 @@
 import type { RequestFields } from "../../api/client";
 import type { ListedCheck } from "../../api/generated";
 import { link } from "../../app/links";
-import { counted, duration } from "../../ui/format";
+import { counted, duration, moment } from "../../ui/format";
 import { joinFacts } from "../../ui/text";
 import type { Tone } from "../../ui/tone";
 import { checkText, TITLE_LABEL } from "./job-name";
+
+/** A time in a reason, which the page shows in its own zone. */
+const UTC_TIME = /(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d) UTC/;
 
 export interface CheckId {
   instance: string;
@@ -73,7 +76,8 @@ export function expiresSoon({ certificate_warns_s }: ListedCheck, nowMs: number)
 }
 
 /** Returns what follows the name of the state. */
-export function stateNote({ state, reason, is_paused, job }: ListedCheck, nowMs: number): string {
+export function stateNote({ state, reason: utcReason, is_paused, job }: ListedCheck, nowMs: number): string {
+  const reason = utcReason?.replace(UTC_TIME, (_, day, time) => moment(Date.parse(`${day}T${time}Z`))) ?? null;
   if (state === "paused") return is_paused ? "" : "the machine is retired";
   if (!job) return state === "unknown" ? "no recent result" : (reason ?? "");
   if (job.running_since_ms) return joinFacts(reason, `started ${duration(nowMs - job.running_since_ms)} ago`);

@@ -12,6 +12,7 @@ import { Button } from "../../../ui/button";
 import { Copyable, shellCommand } from "../../../ui/copyable";
 import { FormDialog, InfoDialog, openDialog } from "../../../ui/dialog";
 import { FieldRow, SelectField, TextField, useFields } from "../../../ui/field";
+import { withFormWords } from "../../../ui/form-words";
 import { NeedsLink } from "../../../ui/needs-link";
 import { Hint, Notice } from "../../../ui/status";
 import { errorSentence, sentence } from "../../../ui/text";
@@ -20,7 +21,15 @@ import { hostLabelWarnings } from "../matchers";
 import { confirmWithWarnings } from "../parts";
 import { canEditChannels, isReadOnlyBySetting } from "../rights";
 import { FilterFields, SettingField } from "./fields";
-import { addChannelCommand, CHANNEL_KINDS, type ChannelDraft, initialValue, newChannel, settingsOf } from "./kinds";
+import {
+  addChannelCommand,
+  CHANNEL_KINDS,
+  type ChannelDraft,
+  initialValue,
+  labelsOf,
+  newChannel,
+  settingsOf,
+} from "./kinds";
 
 const KIND_NAMES = Object.fromEntries(Object.entries(CHANNEL_KINDS).map(([kind, { name }]) => [kind, name]));
 
@@ -77,7 +86,7 @@ function AddChannelDialog(): VNode {
 
   const submit = async () => {
     const channel = newChannel(draft, typed);
-    const { warnings } = await postJson("/api/strobe/v1/channels/add", channel);
+    const { warnings } = await withFormWords(labelsOf(kind), () => postJson("/api/strobe/v1/channels/add", channel));
     const outcome = `Added the channel ${channel.name}. Send a test to check it.`;
     confirmWithWarnings(outcome, [...warnings, ...hostLabelWarnings(draft.labels)]);
   };

@@ -6,6 +6,7 @@ import { get, postJson } from "../../../api/client";
 import { Actions, Button } from "../../../ui/button";
 import { FormDialog, InfoDialog, openDialog } from "../../../ui/dialog";
 import { useFields } from "../../../ui/field";
+import { withFormWords } from "../../../ui/form-words";
 import { NeedsLink } from "../../../ui/needs-link";
 import { errorSentence } from "../../../ui/text";
 import { toast } from "../../../ui/toast";
@@ -14,7 +15,7 @@ import { confirmWithWarnings } from "../parts";
 import { canEditChannels } from "../rights";
 import { type AddedChannel, draftOfChannel, editedChannel } from "./edit";
 import { FilterFields, SettingField } from "./fields";
-import { initialValue, settingsOf } from "./kinds";
+import { initialValue, labelsOf, settingsOf } from "./kinds";
 
 export function EditChannelButton({ name }: { name: string }): VNode {
   const open = () => openEditor(name).catch((error) => toast(`Cannot edit the channel. ${errorSentence(error)}`));
@@ -50,7 +51,9 @@ function EditChannelDialog({ stored }: { stored: AddedChannel }): VNode {
 
   const submit = async () => {
     const channel = editedChannel(stored, { draft, typed, removed });
-    const { warnings } = await postJson("/api/strobe/v1/channels/add", { ...channel, replace: true });
+    const { warnings } = await withFormWords(labelsOf(stored.kind), () =>
+      postJson("/api/strobe/v1/channels/add", { ...channel, replace: true }),
+    );
     const outcome = `Saved the channel ${stored.name}. Send a test to check it.`;
     confirmWithWarnings(outcome, [...warnings, ...hostLabelWarnings(draft.labels)]);
   };

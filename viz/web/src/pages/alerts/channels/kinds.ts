@@ -1,5 +1,6 @@
 // The kinds of channel that the form offers, and the request that a filled form stands for.
 
+import type { FieldLabels } from "../../../ui/form-words";
 import { commaList, mergeAlternatives, parseMatchers, quotedMatcher, splitTerms, withoutBraces } from "../matchers";
 
 export interface ChannelSetting {
@@ -46,6 +47,11 @@ export const CHANNEL_KINDS: Record<string, { name: string; settings: ChannelSett
       text("smarthost", "SMTP server", "mail.example.org:587"),
       optional(text("auth_username", "User name")),
       optional(secret("auth_password", "Password")),
+      {
+        key: "require_tls",
+        label: "Require TLS",
+        choices: { "": "On", false: "Off: send unencrypted, the password too" },
+      },
     ],
   },
   discord: { name: "Discord", settings: [webhookUrl("webhook_url")] },
@@ -121,6 +127,10 @@ export const CHANNEL_KINDS: Record<string, { name: string; settings: ChannelSett
 /** Empty for a kind that only the command line can add. */
 export function settingsOf(kind: string): ChannelSetting[] {
   return CHANNEL_KINDS[kind]?.settings ?? [];
+}
+
+export function labelsOf(kind: string): FieldLabels {
+  return { name: "Name", ...Object.fromEntries(settingsOf(kind).map(({ key, label }) => [key, label])) };
 }
 
 export function initialValue({ choices = {} }: ChannelSetting): string {

@@ -5,7 +5,7 @@ import { parseLink } from "../../../ui/typed-link";
 import { commaList, commaText } from "../matchers";
 import { defaultSummary } from "../rules/meaning";
 import { blankLogs, isLogKind, logKindOf, logsOf, writtenLogCondition } from "./log-draft";
-import { isPreset, PRESETS } from "./presets";
+import { isPreset, PRESETS, quantityOf } from "./presets";
 import { filled, fraction, needed, number, parseLabels, printLabels, type WrittenRule } from "./values";
 import { canonicalWhere, whereDraft, writtenWhere } from "./where";
 
@@ -111,6 +111,16 @@ export function writtenRule({ condition, parts, logs, texts }: RuleDraft): Writt
       }),
     }),
   };
+}
+
+/** Warns of a value that a percentage never reaches, or always has. */
+export function percentWarnings({ condition, parts }: RuleDraft): string[] {
+  return (condition.kind === "combination" ? parts : [condition]).flatMap(({ kind, metric, limit, target }) => {
+    const value = number({ threshold: limit, trend: target }[kind] ?? "");
+    const { name, unit } = quantityOf(metric);
+    const isOutside = isPreset(metric) && unit.trim() === "%" && value !== "" && (value < 0 || value > 100);
+    return isOutside ? [`“${name}” is always between 0 and 100 %, and never ${value} %.`] : [];
+  });
 }
 
 /** Null if the form cannot hold all of the rule: saving it from there would lose something. */

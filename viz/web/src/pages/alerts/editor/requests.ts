@@ -8,12 +8,37 @@ import type {
   RuleFileText,
   RuleDraft as RuleSource,
 } from "../../../api/generated";
+import { withFormWords } from "../../../ui/form-words";
 import { duration } from "../../../ui/format";
 
 export const LONG_BUDGET_S = 20;
 
+const FIELD_LABELS = {
+  above: "Threshold",
+  below: "Threshold",
+  ends_at: "Recovery threshold",
+  within: "Within",
+  based_on: "Based on the last",
+  series: "Anomalous metrics per host",
+  held_for: "Minimum duration",
+  by: "Group hosts by label",
+  share: "Share of hosts",
+  port: "Port",
+  all: "All",
+  any: "Any",
+  per: "On the same",
+  factor: "Times the usual rate",
+  at_least: "Minimum lines",
+  for: "Pending period",
+  keep_firing_for: "Keep firing for",
+  summary: "Summary",
+  description: "Description",
+  runbook_url: "Runbook URL",
+};
+
 export function compile(source: RuleSource, signal: AbortSignal): Promise<CompiledRule> {
-  return postJson("/api/strobe/v1/rules/compile", source, signal);
+  const send = () => postJson("/api/strobe/v1/rules/compile", source, signal);
+  return source.rule ? withFormWords(FIELD_LABELS, send) : send();
 }
 
 export function rehearse(request: RehearsalBody, signal: AbortSignal): Promise<RehearsalReport> {

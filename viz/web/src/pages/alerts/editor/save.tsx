@@ -1,16 +1,20 @@
 // Saves a rule, after asking for confirmation if it matches nothing, is noisy, or was changed by somebody else.
 
-import { postJson } from "../../../api/client";
+import { get, postJson } from "../../../api/client";
 import { alertsLink } from "../../../app/links";
 import { FormDialog, openDialog } from "../../../ui/dialog";
 import { toast } from "../../../ui/toast";
 import { Warnings } from "../parts";
+import { percentWarnings } from "./draft";
 import { budgetOf, compile, loadRuleFile, rehearse, shortfall, withBlindRules } from "./requests";
 import { discardDraft, type EditorState, sourceOf } from "./state";
 
 /** `signal` is aborted when the page is left. */
 export async function saveRule(state: EditorState, isLongCheck: boolean, signal: AbortSignal): Promise<void> {
   const { original } = state;
+  const draft = state.isYaml ? null : state.draft;
+  if (draft) await refuseTakenName(draft.texts.name.trim(), original?.name, signal);
+
   const { yaml, file, missing_data: missingData, blind_rules: blindRules } = await compile(sourceOf(state), signal);
   const save = async () => {
     await postJson("/api/strobe/v1/rules/save", { name: original?.name ?? file, yaml, create: !original });
@@ -20,6 +24,7 @@ export async function saveRule(state: EditorState, isLongCheck: boolean, signal:
 
   const warnings = withBlindRules(blindRules, [
     ...new Set([
+      ...(draft ? percentWarnings(draft) : []),
       ...(missingData === null ? [] : [missingData]),
       ...(await noiseWarnings(yaml, isLongCheck, signal)),
       ...(await conflictWarnings(original, signal)),
@@ -37,6 +42,16 @@ export async function saveRule(state: EditorState, isLongCheck: boolean, signal:
 export function leaveEditor(): void {
   discardDraft();
   location.hash = alertsLink("rules");
+}
+
+/** Alerts of one name are grouped and silenced together. Files may mean that, but a form's user does not. */
+async function refuseTakenName(name: string, ownFile: string | undefined, signal: AbortSignal): Promise<void> {
+  if (!name) throw new Error("Enter the rule's name.");
+
+  const { groups } = await get("/api/strobe/v1/rules", {}, signal);
+  const files = groups.filter(({ rules }) => rules.some((rule) => rule.name === name)).map(({ file }) => file);
+  if (ownFile !== undefined && files.includes(ownFile)) return;
+  if (files.length > 0) throw new Error(`A rule named “${name}” already exists. Edit it, or choose another name.`);
 }
 
 /** Rehearses again: the panel may show an older text or a shorter range. */

@@ -1,5 +1,6 @@
 // One active alert: what is wrong, for how long, and who has acknowledged it.
 
+import { recoveryText } from "../../../api/alert-state";
 import { alertText, factsOf, summaryOf } from "../../../api/alert-text";
 import { post } from "../../../api/client";
 import { now } from "../../../api/clock";
@@ -60,8 +61,15 @@ function StateLines({ alert }: { alert: FiringAlert }) {
   // The broker does not name a silence or a cause that is outside the account's labels.
   const [silence] = silenced_by;
   const [cause] = inhibited_by;
+  const recovery = recoveryText(alert);
   return (
     <>
+      {recovery && (
+        <p class="state-line">
+          <Tag tone="good">{recovery}</Tag>
+          It resolves unless its condition returns.
+        </p>
+      )}
       {unknown_reason && (
         <p class="state-line">
           <Tag tone="warn">Unknown</Tag>

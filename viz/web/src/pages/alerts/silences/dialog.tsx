@@ -2,7 +2,7 @@
 
 import { account } from "../../../api/account";
 import { get, post } from "../../../api/client";
-import type { AlertPage, ListedSilence } from "../../../api/generated";
+import type { ListedSilence, SilencePreview } from "../../../api/generated";
 import { useQuery } from "../../../api/query";
 import { parseZoned, timeZone } from "../../../app/time-zone";
 import { FormDialog } from "../../../ui/dialog";
@@ -19,11 +19,11 @@ import { AlertSample, confirmWithWarnings, HostLabelWarning } from "../parts";
 import { useHostNames } from "../pickers";
 import { currentZoneName } from "../zone-field";
 import { ALL_ALERTS, describeSchedule, parseSchedule, ScheduleFields, scheduleFields } from "./schedule";
-import { parseSelection, previewFilter } from "./selection";
+import { parseSelection } from "./selection";
 
 const RECURRENCES = { once: "Once", weekly: "Every week" };
 const DEFAULT_REPEAT = "sun 22:00-06:00";
-const PREVIEW_PAGE = { limit: 3, alerts_limit: 3 };
+const PREVIEW_NAMES_MAX = 3;
 const PREVIEW_MS = 5000;
 const TYPING_MS = 300;
 
@@ -44,6 +44,9 @@ export function SilenceDialog({ draft }: { draft: Partial<ListedSilence> }) {
   const isWeekly = values.recurrence === "weekly";
   const matchers = values.matchers.trim() || (isWeekly ? ALL_ALERTS : "");
 
+  // Whoever silences a host means its exporters too, but their alerts have another `instance`.
+  const withExporters = !draft.id || draft.covers_exporters === true;
+
   const period = () => {
     if (isWeekly) return scheduleFields(values);
     if (values.duration) return { duration: values.duration };
@@ -58,8 +61,7 @@ export function SilenceDialog({ draft }: { draft: Partial<ListedSilence> }) {
     const saved = await post("/api/strobe/v1/silences", {
       id: draft.id ?? null,
       ...parseSelection(matchers, hosts),
-      // Whoever silences a host means its exporters too, but their alerts have another `instance`.
-      with_exporters: !draft.id || draft.covers_exporters ? "1" : null,
+      with_exporters: withExporters ? "1" : null,
       by,
       comment,
       ...period(),
@@ -82,7 +84,7 @@ export function SilenceDialog({ draft }: { draft: Partial<ListedSilence> }) {
       verb={draft.id ? "Save" : "Silence"}
       onSubmit={submit}
     >
-      <RadioGroup label="Recurrence" choices={RECURRENCES} {...bind("recurrence")} />
+      {!(draft.id && draft.repeat) && <RadioGroup label="Recurrence" choices={RECURRENCES} {...bind("recurrence")} />}
       {isWeekly && <ScheduleFields schedule={values} bind={bind} />}
       <TextArea
         label="Matchers"
@@ -95,7 +97,7 @@ export function SilenceDialog({ draft }: { draft: Partial<ListedSilence> }) {
       />
       {only && <Hint>It applies only to alerts with {only}.</Hint>}
       <HostLabelWarning filter={matchers} />
-      <MatchPreview matchers={matchers} hosts={hosts} hasSample={!isWeekly} />
+      <MatchPreview matchers={matchers} hosts={hosts} withExporters={withExporters} hasSample={!isWeekly} />
       <TextField label="Reason" required autofocus={offered.length > 0} {...bind("comment")} />
       <FieldRow>
         <AuthorField {...bind("by")} />
@@ -111,11 +113,19 @@ export function SilenceDialog({ draft }: { draft: Partial<ListedSilence> }) {
   );
 }
 
-function MatchPreview({ matchers, hosts, hasSample }: { matchers: string; hosts: string[]; hasSample: boolean }) {
+interface MatchPreviewProps {
+  matchers: string;
+  hosts: string[];
+  withExporters: boolean;
+  hasSample: boolean;
+}
+
+function MatchPreview({ matchers, hosts, withExporters, hasSample }: MatchPreviewProps) {
   const settled = useDebounced(matchers, TYPING_MS);
   const load = async (signal: AbortSignal) => {
-    const filter = await previewFilter(parseSelection(settled, hosts), signal);
-    return filter.length > 0 ? get("/api/strobe/v1/alerts", { filter, ...PREVIEW_PAGE }, signal) : null;
+    const { filter, word } = parseSelection(settled, hosts);
+    if (filter.length + word.length === 0) return null;
+    return get("/api/strobe/v1/silences/preview", { filter, word, with_exporters: withExporters ? "1" : null }, signal);
   };
   const { data, error } = useQuery(load, [settled, hosts.length], { everyMs: PREVIEW_MS, keepsData: true });
 
@@ -124,20 +134,18 @@ function MatchPreview({ matchers, hosts, hasSample }: { matchers: string; hosts:
       <Notice tone="quiet" role="status">
         {error === null ? describeMatches(data) : sentence(error)}
       </Notice>
-      {hasSample && error === null && data && data.total > 0 && (
-        <AlertSample alerts={data.groups.flatMap((group) => group.alerts)} total={data.total} />
-      )}
+      {hasSample && error === null && data && data.total > 0 && <AlertSample alerts={data.alerts} total={data.total} />}
     </>
   );
 }
 
-function describeMatches(list: AlertPage | null | undefined): string {
+function describeMatches(list: SilencePreview | null | undefined): string {
   if (list === undefined) return "…";
   if (list === null) return "Matching alerts appear here.";
-  if (list.total === 0) return "Matches no active alert.";
+  if (list.total === 0) return ["Matches no active alert.", ...list.warnings.map(sentence)].join(" ");
 
-  const names = list.groups.map((group) => group.key).join(", ");
-  const more = list.groups.length < list.groups_total ? " and more" : "";
+  const names = list.names.slice(0, PREVIEW_NAMES_MAX).join(", ");
+  const more = list.names.length > PREVIEW_NAMES_MAX ? " and more" : "";
   return `Matches ${counted(list.total, "alert")} now: ${names}${more}.`;
 }
 

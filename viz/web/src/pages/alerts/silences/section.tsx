@@ -33,7 +33,9 @@ export function SilencesSection() {
   return (
     <div class="column">
       <div class="controls">
-        <Hint>A silenced alert stays on the page, but sends no notifications.</Hint>
+        <Hint>
+          A silenced alert stays on the page. Only its resolution is sent, to channels that were notified of it.
+        </Hint>
         {canChange() && (
           <Button variant="primary" onClick={() => openDialog(<SilenceDialog draft={{}} />)}>
             New silence

@@ -1,9 +1,6 @@
 // What the matchers field of a silence selects.
 
-import { get } from "../../../api/client";
 import {
-  HOST_LABEL,
-  mergeAlternatives,
   parseMatcher,
   parseTerm,
   quotedMatcher,
@@ -20,7 +17,6 @@ export interface SilenceSelection {
   word: string[];
 }
 
-const ONE_ALERT = { limit: 1, alerts_limit: 1 };
 /** An alert may have label names that other forms refuse, such as `app-id`, or `"app id"` in quotes. */
 const ANY_LABEL_NAME = /^("(?:\\.|[^"\\])+"|[^\s!"'=~<>{}]+)\s*([=!].*)$/;
 
@@ -31,16 +27,6 @@ export function parseSelection(text: string, hosts: string[]): SilenceSelection 
     filter: terms.filter((term) => !isName(term)).map(parseFilterTerm),
     word: terms.filter(isName).map(unquote),
   };
-}
-
-/** Returns the matchers for a preview. As in the broker, a word is an alert's name before it is a host's. */
-export async function previewFilter({ filter, word }: SilenceSelection, signal: AbortSignal): Promise<string[]> {
-  const resolve = async (value: string) => {
-    const byName = { name: "alertname", operator: "=", value };
-    const { total } = await get("/api/strobe/v1/alerts", { filter: [quotedMatcher(byName)], ...ONE_ALERT }, signal);
-    return total > 0 ? byName : { ...byName, name: HOST_LABEL };
-  };
-  return [...filter, ...mergeAlternatives(await Promise.all(word.map(resolve))).map(quotedMatcher)];
 }
 
 function isName(term: string): boolean {

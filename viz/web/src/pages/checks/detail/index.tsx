@@ -33,7 +33,7 @@ export default function CheckPage(): VNode {
 
   return (
     <Page
-      title={jobName(check ?? { instance: host, check: wanted }) ?? (host || "Check")}
+      title={titleOf(check ?? { instance: host, check: wanted })}
       class="column check-page"
       actions={check && <CheckActions check={check} checks={checks} place="detail" />}
     >
@@ -42,6 +42,13 @@ export default function CheckPage(): VNode {
       </QueryView>
     </Page>
   );
+}
+
+/** A host may have many checks. A URL that has the host's name in it says all. */
+function titleOf(named: Pick<ListedCheck, "instance" | "check">): string {
+  const { instance, check } = named;
+  const address = check.replace(/^https?:\/\//, "").replace(/\/?(\?.*)?$/, "");
+  return jobName(named) ?? (address.startsWith(instance) ? address || "Check" : `${instance}: ${address}`);
 }
 
 function CheckCards({ check }: { check: ListedCheck }): VNode {
