@@ -295,7 +295,8 @@ test("everything a chart draws comes by its one socket", async () =>
     await chartsLoaded(page);
 
     // These serve the top bar, the header and the lists beside the charts.
-    const others = /^\/api\/(strobe\/v1\/(alerts.*|whoami|hosts|bursts|channels|rules\/defaults)|v1\/query_range)$/;
+    const others =
+      /^\/api\/(strobe\/v1\/(alerts.*|whoami|hosts|bursts|channels|silences|rules\/defaults)|v1\/query_range)$/;
     assert.deepEqual(
       [...new Set(asked)].filter((path) => path.startsWith("/api/") && !others.test(path)),
       [],
