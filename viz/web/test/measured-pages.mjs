@@ -97,11 +97,18 @@ test(`Fleet and Host show spikes, outages and restarts as they were measured (se
     });
     await untilSampled(12);
     await expectFigures(pages, plannedFigures);
-    await checkCharts(pages);
 
-    for (const page of [...Object.values(pages), ...hosts.map(({ page }) => page)]) await page.reload();
+    // The fleet comes first, because its cards have only 2 minutes.
+    await checkFleetCharts(pages);
+    await Promise.all(Object.values(pages).map((page) => page.reload()));
+    await checkFleetCharts(pages);
+
+    for (const host of hosts) {
+      await checkHostCharts(host);
+      await host.page.reload();
+      await checkHostCharts(host);
+    }
     await expectFigures(pages, plannedFigures);
-    await checkCharts(pages);
   };
   await visitPage(kit.browser, "#/", act, { at: strobe.url, axe: true });
 });
@@ -179,7 +186,7 @@ async function expectNoPresentValues(page) {
   await until("the time range moves", async () => (await page.locator(".when").textContent()) !== shown);
 }
 
-async function checkCharts({ cards, table }) {
+async function checkFleetCharts({ cards, table }) {
   for (const host of hosts) {
     await checkCard(cardOf(cards, host), host);
     for (const column of ["cpu", "network"]) {
@@ -189,7 +196,6 @@ async function checkCharts({ cards, table }) {
         async () => longestGap(await readSpark(spark, 60)) > 0,
       );
     }
-    await checkHostCharts(host);
   }
 }
 
@@ -223,6 +229,7 @@ async function checkCard(card, host) {
 
 async function checkHostCharts(host) {
   const { page, outage } = host;
+  await page.locator("#chart-cpu canvas").waitFor();
   const ids = await page.locator(".chart-grid > .card").evaluateAll((charts) => charts.map(({ id }) => id.slice(6)));
   assert.deepEqual(ids.sort(), [...CHART_IDS].sort());
 

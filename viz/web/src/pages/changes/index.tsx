@@ -30,12 +30,12 @@ export default function ChangesPage({ query }: PageProps) {
     Object.values(params),
   );
   const actions = (
-    <>
+    <div class="actions">
       {instance && (
         <LinkButton href={hostLink(namedHostId(instance), timeFields(selection))}>Open {instance}</LinkButton>
       )}
       <TimeControls selection={selection} shown={() => window} canPause={false} />
-    </>
+    </div>
   );
 
   return (

@@ -36,7 +36,8 @@ export function HostSilences({ host }: { host: ListedMachine }): VNode {
     <div class="host-silences">
       {silencesOf(host).map(({ id, ends_ms, by, comment }) => (
         <Notice key={id} tone="info">
-          <b>Silenced until {shortTime(ends_ms)}</b> {joinFacts(by && `by ${by}`, comment)}{" "}
+          <b>Silenced until {shortTime(ends_ms)}</b> {joinFacts(by && `by ${by}`, comment)}
+          {" · "}
           <a href={alertsLink("silences", { silence: id })}>{canChange() ? "Expire or edit" : "View"} the silence</a>
         </Notice>
       ))}

@@ -45,7 +45,7 @@ export function HostSummary({ info, feed, peaks, usage, alerts }: SummaryProps):
   const month = useMonthlyTraffic(info);
   const traffic = totalTraffic(feed.dataOf("network").value);
   const top = topConsumers(usage, traffic ? traffic.received.mean + traffic.sent.mean : 0);
-  const unknown = usage.process.data === null && !top.cpu ? <NoProcesses /> : null;
+  const unknown = usage.process.data === null && !top.cpu && !feed.isEmpty.value ? <NoProcesses /> : null;
   const topDevice = (chartId: string): TopConsumer | undefined => {
     const device = busiestDevice(feed.dataOf(chartId).value);
     return device ? { title: device.name, amount: format(device.mean, "bytes/s") } : undefined;
