@@ -4,6 +4,7 @@
 // therefore compared with the samples, point by point.
 
 import assert from "node:assert/strict";
+import { until } from "./process-kit.mjs";
 
 /** A point may show a sample that is this old. */
 const REACH_MS = 3500;
@@ -85,7 +86,11 @@ export async function readChart(page, id) {
 export async function assertMeasured(url, host, id, lines) {
   const reachMs = id === "filesystems" ? FILESYSTEM_REACH_MS : REACH_MS;
   for (const [line, points] of lines) {
-    const samples = await measuredLine(url, host, id, line);
+    // A live row can reach the page before a query finds it.
+    const samples = await until("the newest point is stored", async () => {
+      const stored = await measuredLine(url, host, id, line);
+      return stored.at(-1).ms >= points.at(-1).ms - 500 && stored;
+    });
     for (const [index, { ms, value }] of points.entries()) {
       if (value === null) continue;
       const where = `${host.name}, ${id}, ${line} is ${value} at ${new Date(ms).toJSON()}`;

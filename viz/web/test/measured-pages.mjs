@@ -217,13 +217,11 @@ async function checkCard(card, host) {
     const values = points.map(({ height }) => height * scale);
     assert.ok(Math.max(...values) > (usual[name] + spike[name]) / 2, `${where} lacks the spike`);
 
-    const measured = (await measuredLine(strobe.url, host, ...chartLine)).map(({ value }) => Math.abs(value));
-    const isMeasured = (value) => measured.some((sample) => Math.abs(sample - value) <= 0.015 * scale);
-    assert.deepEqual(
-      values.filter((value) => !isMeasured(value)),
-      [],
-      `${where} has values that no sample has`,
-    );
+    // A live row can reach the page before a query finds it.
+    await until(`${where} has only values of samples: ${values}`, async () => {
+      const samples = await measuredLine(strobe.url, host, ...chartLine);
+      return values.every((shown) => samples.some(({ value }) => Math.abs(Math.abs(value) - shown) <= 0.015 * scale));
+    });
   }
 }
 
