@@ -7,6 +7,8 @@ export interface Matcher {
 }
 
 export const HOST_LABEL = "instance";
+/** Leaves out the heartbeat, because a dead man's switch would take its silence for an outage. */
+export const ALL_ALERTS = 'alertname!="Heartbeat"';
 
 /** A comma inside quotes, or in a repetition such as `{1,3}`, does not end a term. */
 const TERM = /(?:"(?:\\.|[^"\\])*"|\{\d+,\d*\}|[^,])+/g;

@@ -3,10 +3,7 @@
 import type { ListedMachine, ListedSilence } from "../../api/generated";
 import type { Labels } from "../../api/types/prometheus";
 import { compileRegex } from "../../dashboards/regex";
-import { listedValues, parseMatcher } from "../alerts/matchers";
-
-/** A silence of all alerts has only this matcher. The heartbeat is no host's alert. */
-const ALL_ALERTS = 'alertname!="Heartbeat"';
+import { ALL_ALERTS, listedValues, parseMatcher } from "../alerts/matchers";
 
 /** The silences that cover the host, the one that lasts longest first. */
 export function coveringSilences(host: ListedMachine, silences: readonly ListedSilence[]): ListedSilence[] {

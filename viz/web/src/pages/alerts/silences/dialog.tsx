@@ -14,11 +14,11 @@ import { sentence, shortTime } from "../../../ui/text";
 import { useDebounced } from "../../../ui/use-debounced";
 import { AuthorField, authorName, rememberAuthor } from "../author";
 import { DURATIONS } from "../durations";
-import { hostLabelWarnings } from "../matchers";
+import { ALL_ALERTS, hostLabelWarnings } from "../matchers";
 import { AlertSample, confirmWithWarnings, HostLabelWarning } from "../parts";
 import { useHostNames } from "../pickers";
 import { currentZoneName } from "../zone-field";
-import { ALL_ALERTS, describeSchedule, parseSchedule, ScheduleFields, scheduleFields } from "./schedule";
+import { describeSchedule, parseSchedule, ScheduleFields, scheduleFields } from "./schedule";
 import { parseSelection } from "./selection";
 
 const RECURRENCES = { once: "Once", weekly: "Every week" };

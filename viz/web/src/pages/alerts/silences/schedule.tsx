@@ -13,9 +13,6 @@ interface Schedule {
   zone: string;
 }
 
-/** Leaves out the heartbeat, because a dead man's switch would take its silence for an outage. */
-export const ALL_ALERTS = 'alertname!="Heartbeat"';
-
 const DAYS: Record<string, string> = {
   mon: "Mon",
   tue: "Tue",

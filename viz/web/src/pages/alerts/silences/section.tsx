@@ -17,9 +17,10 @@ import { POLLED_LIST, QueryView } from "../../../ui/query-view";
 import { EmptyState, Hint } from "../../../ui/status";
 import { shortTime } from "../../../ui/text";
 import { confirmChange } from "../../../ui/toast";
+import { ALL_ALERTS } from "../matchers";
 import { canChange } from "../rights";
 import { SilenceDialog } from "./dialog";
-import { ALL_ALERTS, describeSchedule, parseSchedule } from "./schedule";
+import { describeSchedule, parseSchedule } from "./schedule";
 
 const SILENCES_PER_PAGE = 100;
 const HEADINGS = { active: "Active", pending: "Scheduled", expired: "Expired" };
