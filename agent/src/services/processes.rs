@@ -1,6 +1,7 @@
 //! The host's processes, each with its service and its use of resources.
 //!
-//! A scan reads one file of each process. The others are read only for a process that is new, or has run since.
+//! A scan asks for the CPU clock of each process, which costs far less than a file. Its files are read only if it is
+//! new or has run since, and now and then.
 
 use super::kind::ServiceKind;
 use super::naming::{ServiceOwner, parse_cgroup};
@@ -11,6 +12,9 @@ use crate::kernel::sysfs::read_text;
 use crate::kernel::text::{lines, number, words};
 use nix::fcntl::AtFlags;
 use nix::sys::stat::fstatat;
+use nix::sys::time::TimeSpec;
+use nix::time::ClockId;
+use nix::unistd::Pid;
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
@@ -19,6 +23,8 @@ use std::sync::Arc;
 pub(super) struct HostProcesses {
     listing: DirectoryListing,
     own_cgroup: String,
+    /// Whether the listed pids are those of the agent's own namespace, so that system calls understand them.
+    has_own_pids: bool,
     /// Sorted by pid.
     pub(super) all: Vec<HostProcess>,
     /// Sorted. They are skipped until the list is next renewed.
@@ -30,6 +36,8 @@ pub(super) struct HostProcesses {
 pub(super) struct HostProcess {
     pub(super) pid: u64,
     pub(super) stat: ProcessStat,
+    /// Its CPU time before `stat` was read.
+    cpu_time: Option<TimeSpec>,
     pub(super) owner: Arc<ServiceOwner>,
     /// The bytes that it has read and written. `None` if that may not be known.
     io: Option<[u64; 2]>,
@@ -52,7 +60,9 @@ pub(super) struct ProcessGrowth {
 impl HostProcesses {
     pub(super) fn new(roots: &FileRoots) -> Self {
         let own_file = read_text(&roots.procfs.join("self/cgroup")).unwrap_or_default();
+        let own_pid = std::fs::read_link(roots.procfs.join("self"));
         Self {
+            has_own_pids: own_pid.is_ok_and(|pid| pid == Path::new(&Pid::this().to_string())),
             listing: DirectoryListing::new(&roots.procfs),
             own_cgroup: parse_cgroup(&own_file).to_owned(),
             all: Vec::new(),
@@ -77,8 +87,19 @@ impl HostProcesses {
         let mut text = [0; FILE_BYTES_MAX];
 
         for pid in pids {
-            let file = open_process_file(procfs, pid, b"stat");
-            let Some(stat) = file.and_then(|file| read_stat(&file, &mut text)) else { continue };
+            while earlier.next_if(|process| process.pid < pid).is_some() {}
+            let known = earlier.next_if(|process| process.pid == pid);
+
+            // A sleeping process can still lose memory or its parent, which a thorough scan notices.
+            let cpu_time = self.has_own_pids.then(|| cpu_time_of(pid)).flatten();
+            let stat = match &known {
+                Some(known) if !is_thorough && cpu_time.is_some() && known.cpu_time == cpu_time => {
+                    Some(known.stat)
+                }
+                _ => open_process_file(procfs, pid, b"stat")
+                    .and_then(|file| read_stat(&file, &mut text)),
+            };
+            let Some(stat) = stat else { continue };
             if stat.is_kernel_thread {
                 self.kernel_threads.push(pid);
             }
@@ -86,8 +107,6 @@ impl HostProcesses {
                 continue;
             }
 
-            while earlier.next_if(|process| process.pid < pid).is_some() {}
-            let known = earlier.next_if(|process| process.pid == pid);
             let known = known.filter(|process| process.stat.started == stat.started);
             let ticks_before = known.as_ref().map(|process| process.stat.ticks);
             let io_before = known.as_ref().map(|process| process.io);
@@ -99,6 +118,7 @@ impl HostProcesses {
             let mut process = HostProcess {
                 pid,
                 stat,
+                cpu_time,
                 owner: match &known {
                     Some(known) => Arc::clone(&known.owner),
                     None => self.owner_of(pid, &stat, roots),
@@ -225,6 +245,11 @@ impl DescriptorUsage {
     pub(super) fn is_high(self) -> bool {
         self.open >= self.limit / 2
     }
+}
+
+/// Returns the CPU time of all threads of a process, to the nanosecond. Anybody may ask for it.
+fn cpu_time_of(pid: u64) -> Option<TimeSpec> {
+    ClockId::pid_cpu_clock_id(Pid::from_raw(pid.try_into().ok()?)).and_then(ClockId::now).ok()
 }
 
 /// Returns the soft limit on descriptors. A sandbox sets a tiny one on purpose, as sshd's does, which is no limit to watch.
