@@ -67,7 +67,7 @@ test("a job keeps its other fields through each edit, and is not overwritten by 
     await add("1d");
     await press(page.getByRole("dialog"), "Close");
     await add("1h");
-    assert.match(await refusal(page), /already has the check job:db\/dump \(prod\)/);
+    assert.match(await refusal(page), /Host db-1 already has the check job:db\/dump \(prod\)/);
     await press(page, "Cancel");
     assert.equal((await read()).every, "1d");
 
@@ -77,6 +77,9 @@ test("a job keeps its other fields through each edit, and is not overwritten by 
       ["Grace period", "3h", { grace: "3h" }],
     ]);
     await checkErrors(form, ["Runs every", "Grace period"]);
+
+    await page.locator("main table").getByRole("link").first().click();
+    await page.getByRole("region", { name: "Summary" }).getByText("job:db/dump (prod)").waitFor();
   });
 });
 
@@ -106,7 +109,7 @@ test("a channel keeps its other fields through each edit, and email can do witho
       ["To", "c@example.org", { to: "c@example.org" }],
       ["Require TLS", { value: "" }, { require_tls: undefined }],
     ]);
-    await checkErrors(formOf("mail"), ["SMTP server"]);
+    await checkErrors(formOf("mail"), ["To", "From", "SMTP server"]);
   });
 });
 

@@ -16,6 +16,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use strobe_rules::channels::MailAddress;
 use strobe_rules::rule_file::to_yaml;
 
 /// It holds secrets, and so has no `Debug`.
@@ -379,6 +380,11 @@ impl NewChannel {
             match (key.as_str(), value.parse::<i64>()) {
                 ("bearer_token", _) => {
                     config["http_config"] = json!({ "authorization": { "credentials": value } });
+                }
+                ("to" | "from", _)
+                    if kind == "email" && MailAddress::parse_list(value).is_err() =>
+                {
+                    return Err(bad_value(key, value, "an email address, such as ops@example.org"));
                 }
                 ("require_tls", _) => {
                     let parsed = value.parse::<bool>();
