@@ -119,6 +119,36 @@ test("a brief writer is not taken for a named process, and one with a single sam
   });
 });
 
+test("a writer with a single sample is named with its total, and an old total is not taken for new I/O", async () => {
+  const toMs = PAST_MS - 37 * HOUR_MS;
+  const past = seriesOver({ toMs, seconds: 600, intervalS: 5 });
+  const once = (labels, index, bytes) =>
+    Object.entries({ cpu_seconds: 1, written_bytes: bytes }).map(([name, value]) => {
+      const whole = past(`strobe_process_${name}_total`, labels, () => value);
+      return { ...whole, samples: whole.samples.slice(index, index + 1) };
+    });
+  const steady = Array.from({ length: 12 }, (_, index) => ({ comm: `steady-${index}`, pid: `${700 + index}` }));
+  await strobe.writeAll([
+    ...[...steady, { comm: "other" }].map((labels) => past("strobe_process_cpu_seconds_total", labels, (s) => s / 100)),
+    past("strobe_process_written_bytes_total", { comm: "other" }, (second) => 100 * MIB * spike(second)),
+    ...once({ comm: "dd", pid: "900" }, 66, 2 * GIB),
+
+    // One has written more than the host did at that time, and the other appears while the disks are idle.
+    ...once({ comm: "database", pid: "50" }, 66, 50 * GIB),
+    ...once({ comm: "archiver", pid: "60" }, 110, 2.5 * GIB),
+  ]);
+  await visitHost(toMs - 10 * MINUTE_MS, toMs, async (page) => {
+    await page.locator(".host-tile[data-name=Disks]", { hasText: /dd \(900\) 2(\.0+)? GiB in total/ }).waitFor();
+    assert.match(rowNamed(await readTable(tableOf(page, "process")), "dd").Disk, /^2(\.0+)? GiB in total$/);
+    assert.equal(
+      await tableOf(page, "process")
+        .getByText(/iB in total/)
+        .count(),
+      1,
+    );
+  });
+});
+
 test("processes are summed by name, sorted and searched, and a row opens its charts and logs", async () => {
   const streams = [
     { stream: { instance: "web-1", service_name: "backup" }, values: [[`${SPIKE.toMs}000000`, "backup: done"]] },

@@ -80,7 +80,10 @@ export function ConsumerCard({ kind, instance, hasAgent, hasSamples, query }: Co
       keyOf={({ name }) => name}
       searchText={({ name, pids }) => `${name} ${pids.join(" ")}`}
       shownCount={SHOWN_COUNT}
-      pinned={highest(data.named, LARGEST_COUNT, ({ memoryPeak }) => memoryPeak)}
+      pinned={[
+        ...highest(data.named, LARGEST_COUNT, ({ memoryPeak }) => memoryPeak),
+        ...highest(data.named, LARGEST_COUNT, ({ diskBytes }) => diskBytes ?? null),
+      ]}
       sumOthers={sumOthers}
       details={details}
     >
@@ -153,7 +156,7 @@ function columnsOf(kind: ConsumerKind, consumers: Consumer[]): RankedColumn<Cons
       title: "Disk",
       hiddenOn: "phone",
       sortValue: (row) => row.disk,
-      cell: (row) => format(row.disk, "bytes/s"),
+      cell: diskCell,
     },
   ];
 }
@@ -163,6 +166,15 @@ function cpuCell({ cpu, cpuSeconds }: Consumer): VNode | string {
   return (
     <span title="Its CPU time since it started. With a single sample it has no average, and counts in All others.">
       {duration(cpuSeconds * 1000)} in total
+    </span>
+  );
+}
+
+function diskCell({ disk, diskBytes }: Consumer): VNode | string {
+  if (!diskBytes) return format(disk, "bytes/s");
+  return (
+    <span title="Its disk I/O since it started. With a single sample it has no average, and counts in All others.">
+      {format(diskBytes, "bytes")} in total
     </span>
   );
 }

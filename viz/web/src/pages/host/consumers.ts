@@ -27,6 +27,8 @@ export interface Consumer {
   memoryLimit: number | null;
   /** The mean of bytes read and written a second. */
   disk: number | null;
+  /** All bytes read and written by processes that began in the window and have no mean. "other" includes them. */
+  diskBytes?: number | undefined;
 }
 
 export interface Consumers {
@@ -72,9 +74,11 @@ export async function loadConsumers(
   if (!coverage) return null;
 
   const steps = stepsOf(coverage, TREND_POINTS);
-  const [{ series, approximations }, trends] = await Promise.all([
+  const [{ series, approximations }, trends, briefIo] = await Promise.all([
     queryFiguresAt(figureQueries(kind, host, coverage), coverage.to, signal),
     queryFigures({ cpu: `sum by (${label}) (rate(${cpu}${host}${stepRange(coverage, steps)}))` }, steps, signal),
+    // Its code is kept out of the page's first load.
+    kind === "process" ? import("./brief-io").then((io) => io.loadBriefIo(instance, coverage, signal)) : undefined,
   ]);
 
   const nameOf = (labels: Series["labels"]) => labels[label] ?? "";
@@ -98,6 +102,7 @@ export async function loadConsumers(
     memoryPeak: peaks.get(name) ?? null,
     memoryLimit: limits.get(name) ?? null,
     disk: disks.get(name) ?? null,
+    diskBytes: disks.has(name) ? undefined : briefIo?.get(name),
   }));
   const others = all.find(({ name }) => name === OTHERS);
   return { named: all.filter((one) => one !== others), others, coverage, approximations };

@@ -23,9 +23,15 @@ const KINDS = ["process", "cgroup"] as const;
 
 /** `hostTraffic` is the mean of the host's bytes a second, in both directions. */
 export function topConsumers(usage: HostUsage, hostTraffic = 0): Record<Resource, TopConsumer | undefined> {
-  const topOf = (kind: ConsumerKind, read: (row: Consumer) => number | null, print: (value: number) => string) => {
+  const topOf = (
+    kind: ConsumerKind,
+    read: (row: Consumer) => number | null,
+    print: (value: number, row: Consumer) => string,
+  ) => {
     const [top] = highest(usage[kind].data?.named ?? [], 1, read);
-    return top && { title: consumerTitle(kind, top), amount: print(read(top)!), row: { table: kind, key: top.name } };
+    return (
+      top && { title: consumerTitle(kind, top), amount: print(read(top)!, top), row: { table: kind, key: top.name } }
+    );
   };
   const topContainer = (read: (row: ContainerUsage) => number | null, print: (value: number) => string) => {
     const [top] = highest(usage.containers.data?.containers ?? [], 1, read);
@@ -39,10 +45,16 @@ export function topConsumers(usage: HostUsage, hostTraffic = 0): Record<Resource
   const atPeak = (value: number) => `${bytes(value)} at its peak`;
   const rate = (value: number) => format(value, "bytes/s");
 
+  // A process with a single sample competes with its total, spread over the window.
+  const { from = 0, to = 0 } = usage.process.data?.coverage ?? {};
+  const meanIo = (row: Consumer) => (row.diskBytes ? (row.diskBytes * 1000) / (to - from) : row.disk);
+
   // Control groups of version 1 have no remainder of I/O, so the total is taken from the kind that has seen more.
-  const namedIo = (kind: ConsumerKind) => sum(usage[kind].data?.named ?? [], disk);
+  const namedIo = (kind: ConsumerKind, read = disk) => sum(usage[kind].data?.named ?? [], read);
   const totalIo = Math.max(...KINDS.map((kind) => namedIo(kind) + (usage[kind].data?.others?.disk ?? 0)));
-  const ioKind = KINDS.find((kind) => explains(namedIo(kind), totalIo));
+  const ioKind = KINDS.find((kind) => explains(namedIo(kind, meanIo), totalIo));
+  const topIo = (kind: ConsumerKind) =>
+    topOf(kind, meanIo, (value, { diskBytes }) => (diskBytes ? `${bytes(diskBytes)} in total` : rate(value)));
   const containerTraffic = sum(usage.containers.data?.containers ?? [], (row) => row.network);
 
   return {
@@ -52,7 +64,7 @@ export function topConsumers(usage: HostUsage, hostTraffic = 0): Record<Resource
       topContainer(cpu, cores) ??
       topOf("cgroup", cpu, cores),
     memory: topOf("process", peak, atPeak) ?? topContainer((row) => row.memory, bytes) ?? topOf("cgroup", peak, atPeak),
-    disk: ioKind ? topOf(ioKind, disk, rate) : { title: "Unknown process", amount: rate(totalIo - namedIo("process")) },
+    disk: ioKind ? topIo(ioKind) : { title: "Unknown process", amount: rate(totalIo - namedIo("process")) },
     network: explains(containerTraffic, hostTraffic) ? topContainer((row) => row.network, rate) : undefined,
   };
 }
