@@ -117,6 +117,44 @@ test("words find metrics, and two queries have units and names of their own, als
     await legend(/receive: \{.*transmit: \{/);
   }));
 
+test("a new panel's title and unit follow its query until they are set, and an existing panel's never", async () => {
+  const path = await saveDashboard(strobe, { uid: "follow", panels: [panelOf("stat", "Old", "sum(jobs)")] });
+  await visit(`${path}?${WINDOW}&edit`, async (page) => {
+    await press(page, "Add panel");
+    await page.getByRole("switch", { name: "Builder" }).click();
+    await fill(page, { Metric: "filesystem avail" });
+    await page.locator(".choice-list button").first().waitFor();
+    await page.keyboard.press("ArrowDown");
+    await page.keyboard.press("Enter");
+    await panelNamed(page, "Filesystem avail bytes").waitFor();
+    assert.equal(await field(page, "Title").inputValue(), "Filesystem avail bytes");
+    assert.equal(await field(page, "Unit").inputValue(), "bytes");
+    await press(page, "Apply");
+
+    await press(page, "Add panel");
+    await field(page, "Unit").selectOption("percent");
+    await fillEditor(page, "node_memory_MemTotal_bytes");
+    await press(page, "Apply");
+
+    await press(page, "Add panel");
+    await fill(page, { Title: "Mine" });
+    await fillEditor(page, "rate(node_network_receive_bytes_total[5m])");
+    await press(page, "Apply");
+
+    await editPanel(page, "Old");
+    await fillEditor(page, "node_memory_MemTotal_bytes");
+    await press(page, "Apply");
+    await save(page);
+  });
+  const { panels } = (await stored("follow")).dashboard;
+  assert.deepEqual(Object.fromEntries(panels.map(({ title, fieldConfig }) => [title, fieldConfig?.defaults?.unit])), {
+    Old: undefined,
+    "Filesystem avail bytes": "bytes",
+    "Memory MemTotal bytes": "percent",
+    Mine: "binBps",
+  });
+});
+
 test("a host variable needs no PromQL, takes several hosts, and survives a rename", async () => {
   const path = await saveDashboard(strobe, { uid: "hosts", panels: [panelOf("stat", "Old", "sum(jobs)")] });
   await visit(`${path}?${WINDOW}&edit`, async (page) => {

@@ -36,6 +36,19 @@ export function MetricField({ value, onValue, names, helps }: MetricFieldProps):
     type(name);
     root.current?.querySelector("input")?.focus();
   };
+  const onKeyDown = (event: KeyboardEvent) => {
+    if (!matches[0] || event.isComposing) return;
+    const stops = [...root.current!.querySelectorAll<HTMLElement>("input, .menu-item")];
+    const index = stops.indexOf(event.target as HTMLElement);
+    const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+
+    // On a match, Enter is the button's own click.
+    if (step) stops[index + step]?.focus();
+    else if (event.key === "Enter" && index === 0) choose(matches[0].name);
+    else return;
+    event.preventDefault();
+    event.stopPropagation();
+  };
   const describe = () => {
     if (!text.trim() || !names) return "Type words such as disk space, or a part of its name.";
     if (!isSearching) return joinFacts(helps?.[value]?.[0]?.type, helps?.[value]?.[0]?.help);
@@ -44,7 +57,8 @@ export function MetricField({ value, onValue, names, helps }: MetricFieldProps):
   };
 
   return (
-    <div ref={root}>
+    // biome-ignore lint/a11y/noStaticElementInteractions: it handles the keys of the field and the buttons in it
+    <div ref={root} onKeyDown={onKeyDown}>
       <TextField label="Metric" code help={describe()} value={text} onValue={type} />
       {matches.length > 0 && (
         <div class="choice-list">

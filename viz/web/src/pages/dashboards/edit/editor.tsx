@@ -82,6 +82,7 @@ export function Editor(props: EditorProps): VNode {
     return (
       <PanelEditor
         {...{ panel, before, environment }}
+        isNew={!existing}
         onChange={setPanel}
         onApply={applyPanel}
         onCancel={cancelPanel}

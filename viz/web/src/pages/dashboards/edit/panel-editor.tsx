@@ -18,7 +18,8 @@ import { JsonEditor } from "./json-editor";
 import { firstProblem, OptionFields, optionsOf } from "./option-field";
 import { OverridesEditor } from "./overrides";
 import * as options from "./panel-options";
-import { Queries } from "./queries";
+import { PROPOSED_FIELDS, untouchedFields, withProposals } from "./proposals";
+import { languageOfTarget, Queries } from "./queries";
 import { ThresholdsEditor, withSortedThresholds } from "./thresholds";
 import { TransformationsEditor } from "./transformations";
 
@@ -26,6 +27,8 @@ interface PanelEditorProps {
   panel: Panel;
   /** The panel as it was when this editor opened. */
   before: Panel;
+  /** The dashboard does not have the panel yet. */
+  isNew: boolean;
   environment: PanelEnvironment;
   onChange(panel: Panel): void;
   onApply(panel: Panel): void;
@@ -36,7 +39,9 @@ const TABS = { queries: "Queries", transformations: "Transformations", overrides
 const TYPING_MS = 400;
 const UNIT = { label: "Unit", path: "fieldConfig.defaults.unit", choices: { "": "None", ...UNIT_CHOICES } };
 
-export function PanelEditor({ panel, before, environment, onChange, onApply, onCancel }: PanelEditorProps): VNode {
+export function PanelEditor(props: PanelEditorProps): VNode {
+  const { panel, before, environment, onApply, onCancel } = props;
+  const onChange = useProposals(props);
   const [tab, setTab] = useState("queries");
   const preview = useDebounced(panel, TYPING_MS);
   const isStatic = usePanelModule(panel.type).module?.isStatic;
@@ -91,6 +96,16 @@ export function PanelEditor({ panel, before, environment, onChange, onApply, onC
       <Options panel={panel} environment={environment} onChange={onChange} />
     </div>
   );
+}
+
+/** Returns an `onChange` that also updates those of a new panel's title and units that the user has never set. */
+function useProposals({ panel, before, isNew, environment, onChange }: PanelEditorProps): (panel: Panel) => void {
+  const fields = useRef(isNew ? untouchedFields(PROPOSED_FIELDS, before, panel) : []);
+  return (next) => {
+    fields.current = untouchedFields(fields.current, panel, next);
+    if (fields.current.length === 0) return onChange(next);
+    onChange(withProposals(next, fields.current, (target) => languageOfTarget(target, next, environment.variables)));
+  };
 }
 
 function Options({

@@ -29,14 +29,12 @@ const FORMAT: OptionSpec = { label: "Format", path: "format", fallback: "time_se
 const REF_IDS = [..."ABCDEFGHIJKLMNOPQRSTUVWXYZ"];
 
 export function Queries({ panel, variables, onChange, onRun }: QueriesProps): VNode {
-  const scope = variables.scope();
   const definitions = variables.list.value.map(({ definition }) => definition);
   const targets = panel.targets ?? [];
   const host = hostFilter(definitions);
   const builders = useExpanded();
   const freeId = REF_IDS.find((id) => targets.every(({ refId }) => refId !== id));
-  const targetLanguage = ({ datasource, expr }: Target) =>
-    languageOf(sourceType([datasource, panel.datasource], scope), String(expr ?? ""));
+  const targetLanguage = (target: Target) => languageOfTarget(target, panel, variables);
   const setTargets = (next: Target[]) => onChange({ ...panel, targets: next });
 
   const addQuery = () => setTargets([...targets, { refId: freeId!, expr: "" }]);
@@ -122,6 +120,10 @@ export function Queries({ panel, variables, onChange, onRun }: QueriesProps): VN
       </Actions>
     </div>
   );
+}
+
+export function languageOfTarget({ datasource, expr }: Target, panel: Panel, variables: VariableSet): Language {
+  return languageOf(sourceType([datasource, panel.datasource], variables.scope()), String(expr ?? ""));
 }
 
 interface VariableOffersProps {
