@@ -137,6 +137,14 @@ test("the earlier entry of a reinstalled host is retired, and the new one has it
     await page.locator(".machine-list [data-state]", { hasText: /reinstalled.*Retired/ }).waitFor();
     await page.locator(".host-card", { hasText: /reinstalled.*Up.*#office/ }).waitFor();
     assert.equal(await page.locator(".host-card", { hasText: "reinstalled" }).count(), 1);
+
+    const returnButton = page.getByRole("button", { name: "Return to service reinstalled" });
+    const entry = page.locator(".machine-list li", { hasText: "earlier installation" });
+    await entry.waitFor();
+    assert.equal(await returnButton.count(), 0);
+    await follow(entry, "reinstalled");
+    await page.locator(".host-title", { hasText: "earlier installation" }).waitFor();
+    assert.equal(await returnButton.count(), 0);
   });
 });
 

@@ -9,6 +9,7 @@ import { ago, counted } from "../../ui/format";
 import { groupAndTags, stateLabel } from "../../ui/host-state";
 import { joinFacts } from "../../ui/text";
 import { EditButton } from "../host/edit";
+import { type MarkedMachine, markReplaced, REPLACED_LABEL } from "../host/installations";
 import { MachineLink } from "../host/machine-link";
 import { canOfferHostChanges, RetireButton } from "../host/retire";
 import { compareNames, matches, searchTerms } from "./attention";
@@ -22,15 +23,16 @@ export function selectMachines(
   hosts: ListedMachine[],
   checksByHost: ReadonlyMap<string, ListedCheck[]>,
   filter: string,
-): ListedMachine[] {
+): MarkedMachine[] {
   return hosts
     .filter(isListed)
+    .map((machine) => markReplaced(machine, hosts))
     .map((machine) => withJobs(machine, checksByHost.get(machine.instance) ?? []))
     .filter((machine) => matches(machine, filter, searchTerms(machine)))
     .sort(compareMachines);
 }
 
-export function Machines({ machines }: { machines: ListedMachine[] }): VNode | null {
+export function Machines({ machines }: { machines: MarkedMachine[] }): VNode | null {
   if (machines.length === 0) return null;
 
   const down = machines.filter((machine) => machine.state !== "retired" && worstCheck(machine) === "down").length;
@@ -71,7 +73,7 @@ export function compareMachines(a: ListedMachine, b: ListedMachine): number {
 }
 
 /** The list of hosts lacks their jobs. A job that is paused or has no result yet is left out. */
-function withJobs(machine: ListedMachine, listed: ListedCheck[]): ListedMachine {
+function withJobs(machine: MarkedMachine, listed: ListedCheck[]): MarkedMachine {
   const jobs = listed.flatMap(({ check, state }) => {
     const hasResult = state === "up" || state === "failing" || state === "down";
     return check.startsWith("job:") && hasResult ? { check, state } : [];
@@ -79,7 +81,7 @@ function withJobs(machine: ListedMachine, listed: ListedCheck[]): ListedMachine 
   return { ...machine, checks: [...(machine.checks ?? []), ...jobs] };
 }
 
-function Machine({ machine }: { machine: ListedMachine }): VNode {
+function Machine({ machine }: { machine: MarkedMachine }): VNode {
   const { id, instance, state, source, first_seen_ms } = machine;
   const checks = machine.checks ?? [];
   const origin = source && source !== "operator" ? `discovered by ${source}` : "";
@@ -94,7 +96,7 @@ function Machine({ machine }: { machine: ListedMachine }): VNode {
       </span>
       <span class="machine-state">
         {stateLabel(state)}
-        <span class="why">{[origin, age].filter(Boolean).join(", ")}</span>
+        <span class="why">{[machine.isReplaced && REPLACED_LABEL, origin, age].filter(Boolean).join(", ")}</span>
       </span>
       <span class="machine-checks">
         {checks.map((check) => (

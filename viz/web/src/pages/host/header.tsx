@@ -15,6 +15,7 @@ import { joinFacts } from "../../ui/text";
 import { AlwaysOnButton } from "./always-on";
 import { EditButton } from "./edit";
 import { loadFacts } from "./facts";
+import { type MarkedMachine, REPLACED_LABEL } from "./installations";
 import { MachineLink } from "./machine-link";
 import { canOfferHostChanges, RetireButton } from "./retire";
 import { SilenceButton } from "./silence";
@@ -23,7 +24,7 @@ export type HostTab = "metrics" | "logs";
 
 interface HostHeaderProps {
   id: string;
-  info: ListedMachine | undefined;
+  info: MarkedMachine | undefined;
   tab: HostTab;
   selection: TimeSelection;
 }
@@ -59,6 +60,7 @@ export function HostHeader({ id, info, tab, selection }: HostHeaderProps): VNode
             {info?.instance ?? "Host"}
           </h1>
           {info && <StateBadge state={info.state} />}
+          {info?.isReplaced && <span class="hint">{REPLACED_LABEL}</span>}
           {info && <Tabs label="Host" tabs={tabs} current={tabLink(tab)} />}
         </div>
         {info && (

@@ -9,7 +9,6 @@ import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { get } from "../../api/client";
-import type { ListedMachine } from "../../api/generated";
 import { useQuery } from "../../api/query";
 import { hostLink, instanceOfId, link } from "../../app/links";
 import { forgetTime, type PageProps, setQuery, useTitle } from "../../app/router";
@@ -32,6 +31,7 @@ import { BurstList, BurstPanel } from "./bursts";
 import { HostFeed } from "./feed";
 import { HardwareHeadlines } from "./hardware/section";
 import { HostHeader } from "./header";
+import { type MarkedMachine, markReplaced } from "./installations";
 import { describeLastWeek, useLastWeek } from "./last-week";
 import { HostLogs } from "./logs";
 import { usePeaks } from "./peaks";
@@ -55,7 +55,7 @@ const NOT_FOUND = "Host not found. It may have been removed, or the link may be 
 
 interface MetricsProps {
   id: string;
-  info: ListedMachine | undefined;
+  info: MarkedMachine | undefined;
   query: URLSearchParams;
   /** True while the page explains why it has no host. */
   isHidden: boolean;
@@ -163,10 +163,13 @@ function Metrics({ id, info, query, isHidden }: MetricsProps): VNode {
   );
 }
 
-async function loadHost(id: string, signal: AbortSignal): Promise<ListedMachine | null> {
+async function loadHost(id: string, signal: AbortSignal): Promise<MarkedMachine | null> {
   const hosts = await get("/api/strobe/v1/hosts", {}, signal);
   const instance = instanceOfId(id);
-  if (instance === null) return hosts.find((host) => host.id === id) ?? null;
+  if (instance === null) {
+    const found = hosts.find((host) => host.id === id);
+    return found ? markReplaced(found, hosts) : null;
+  }
 
   // After a reinstallation, several agents have had the name.
   const agents = hosts.filter((host) => host.id && host.instance === instance);

@@ -10,6 +10,7 @@ import { Button, type ButtonProps } from "../../ui/button";
 import { FormDialog, InfoDialog, openDialog } from "../../ui/dialog";
 import { confirmChange } from "../../ui/toast";
 import { HostCommand } from "./command";
+import type { MarkedMachine } from "./installations";
 
 const RETIRING =
   "A retired machine is not checked and does not count as lost. Its data is kept. Stop its agent first, if it has one: the machine returns to service when the agent sends data.";
@@ -20,7 +21,11 @@ export function canOfferHostChanges(): boolean {
   return account().may.hosts || isGuest();
 }
 
-export function RetireButton({ machine, ...button }: { machine: ListedMachine } & Pick<ButtonProps, "variant">): VNode {
+export function RetireButton({
+  machine,
+  ...button
+}: { machine: MarkedMachine } & Pick<ButtonProps, "variant">): VNode | null {
+  if (machine.isReplaced) return null;
   return (
     <Button {...button} onClick={() => openDialog(<RetireDialog machine={machine} />)}>
       {machine.state === "retired" ? "Return to service" : "Retire"}
