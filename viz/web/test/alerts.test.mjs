@@ -335,3 +335,11 @@ test("a comment in a runbook's code is no heading", () => {
     ["A", "b"],
   );
 });
+
+test("the result of a delivery names the form's fields, unless the channel has no form", async () => {
+  const { explainAnswer } = await load("pages/alerts/channels/kinds");
+  const explain = (channel) => explainAnswer("turn off `require_tls`", channel);
+  assert.equal(explain({ kind: "email", is_added: true }), "turn off “Require TLS”");
+  assert.equal(explain({ kind: "email", is_added: false }), "turn off “require_tls”");
+  assert.equal(explain(undefined), "turn off “require_tls”");
+});

@@ -5,7 +5,6 @@ import { post } from "../../../api/client";
 import { now } from "../../../api/clock";
 import type { ListedChannel } from "../../../api/generated";
 import { Actions, Button } from "../../../ui/button";
-import { inFormWords } from "../../../ui/form-words";
 import { ago, counted } from "../../../ui/format";
 import { setFilter } from "../../../ui/list-controls";
 import { Hint, Notice, Tag } from "../../../ui/status";
@@ -14,7 +13,7 @@ import type { Tone } from "../../../ui/tone";
 import { canChange } from "../rights";
 import { managesChannels, RemoveChannelButton } from "./dialogs";
 import { EditChannelButton } from "./edit-dialog";
-import { labelsOf } from "./kinds";
+import { explainAnswer } from "./kinds";
 import { channelName, describeRouting, STATUSES } from "./text";
 
 interface TestResult {
@@ -36,9 +35,6 @@ export function ChannelRow({ channel }: { channel: ListedChannel }) {
     channel.fallback && `falls back to ${channel.fallback}`,
   );
 
-  // A channel of an alertmanager.yml is edited by its keys.
-  const explain = (text: string) => inFormWords(text, channel.is_added ? labelsOf(channel.kind) : {});
-
   const [result, setResult] = useState<TestResult | null>(null);
   const test = async () => {
     if (result === SENDING) return;
@@ -59,8 +55,8 @@ export function ChannelRow({ channel }: { channel: ListedChannel }) {
         </div>
         <p>{describeRouting(channel)}</p>
         <Hint>{facts}</Hint>
-        {last && last.status !== "delivered" && <p class="form-error">{explain(last.answer)}</p>}
-        <div role="status">{result && <Notice tone={result.tone}>{explain(result.text)}</Notice>}</div>
+        {last && last.status !== "delivered" && <p class="form-error">{explainAnswer(last.answer, channel)}</p>}
+        <div role="status">{result && <Notice tone={result.tone}>{explainAnswer(result.text, channel)}</Notice>}</div>
       </div>
       <Actions>
         {canChange() && <Button onClick={test}>Send a test</Button>}

@@ -1,6 +1,7 @@
 // The kinds of channel that the form offers, and the request that a filled form stands for.
 
-import type { FieldLabels } from "../../../ui/form-words";
+import type { ListedChannel } from "../../../api/generated";
+import { type FieldLabels, inFormWords } from "../../../ui/form-words";
 import { commaList, mergeAlternatives, parseMatchers, quotedMatcher, splitTerms, withoutBraces } from "../matchers";
 
 export interface ChannelSetting {
@@ -131,6 +132,11 @@ export function settingsOf(kind: string): ChannelSetting[] {
 
 export function labelsOf(kind: string): FieldLabels {
   return { name: "Name", ...Object.fromEntries(settingsOf(kind).map(({ key, label }) => [key, label])) };
+}
+
+/** Rewords the result of a delivery. A channel of an alertmanager.yml is edited by its keys, so it keeps them. */
+export function explainAnswer(answer: string, channel: Pick<ListedChannel, "is_added" | "kind"> | undefined): string {
+  return inFormWords(answer, channel?.is_added ? labelsOf(channel.kind) : {});
 }
 
 export function initialValue({ choices = {} }: ChannelSetting): string {

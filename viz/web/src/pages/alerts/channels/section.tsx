@@ -2,7 +2,7 @@
 
 import { get } from "../../../api/client";
 import { strobeCommand } from "../../../api/command";
-import type { ChannelList, ListedDelivery, ListedRota } from "../../../api/generated";
+import type { ChannelList, ListedChannel, ListedDelivery, ListedRota } from "../../../api/generated";
 import { useQuery } from "../../../api/query";
 import type { Params } from "../../../api/route-types";
 import { unroutedTitle } from "../../../api/unrouted-text";
@@ -19,6 +19,7 @@ import { joinFacts, shortTime } from "../../../ui/text";
 import { labelList, Warnings } from "../parts";
 import { ChannelRow } from "./channel-row";
 import { AddChannelButton, ExportChannelsButton, managesChannels } from "./dialogs";
+import { explainAnswer } from "./kinds";
 import { channelName, notificationContent, STATUSES, sendingWarnings } from "./text";
 
 const LOG_ENTRIES_PER_PAGE = 30;
@@ -55,7 +56,11 @@ export function ChannelsSection() {
           {channels.length + log.total > 0 && (
             <ListCard title="Delivery log" name="log" extra={<FilterChips names={["channel"]} />}>
               {log.entries.map((entry) => (
-                <LogRow key={`${entry.id} ${entry.attempt}`} entry={entry} />
+                <LogRow
+                  key={`${entry.id} ${entry.attempt}`}
+                  entry={entry}
+                  channel={channels.find(({ id }) => id === entry.channel)}
+                />
               ))}
               {log.total === 0 && <li class="entry hint">Nothing has been sent yet.</li>}
             </ListCard>
@@ -115,14 +120,15 @@ function RotaRow({ rota: { name, receiver, until_ms, next } }: { rota: ListedRot
   );
 }
 
-function LogRow({ entry }: { entry: ListedDelivery }) {
+/** `channel` is undefined if it has been removed. */
+function LogRow({ entry, channel }: { entry: ListedDelivery; channel: ListedChannel | undefined }) {
   const { tone, label } = STATUSES[entry.status];
   const time = moment(entry.at_ms);
   const facts = joinFacts(
     notificationContent(entry),
     entry.attempt > 1 && `attempt ${entry.attempt}`,
     entry.may_be_repeat && "possible duplicate",
-    entry.answer,
+    explainAnswer(entry.answer, channel),
   );
   return (
     <li class="entry">
