@@ -146,5 +146,5 @@ function isMoved(edited: ListedCheck, { host, check }: CheckRequest): boolean {
 }
 
 function duplicateText(listed: ListedCheck): string {
-  return `${listed.instance} already has the check ${checkText(listed)}${listed.is_for_all ? ", from broker.checks" : ""}.`;
+  return `Host ${listed.instance} already has the check ${checkText(listed)}${listed.is_for_all ? ", from broker.checks" : ""}.`;
 }

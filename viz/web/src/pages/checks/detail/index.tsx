@@ -13,7 +13,7 @@ import { QueryView } from "../../../ui/query-view";
 import { EmptyState } from "../../../ui/status";
 import { CheckActions, PinButton } from "../actions";
 import { isSameCheck } from "../draft";
-import { jobName } from "../job-name";
+import { checkText, jobName } from "../job-name";
 import { checkKey, fingerprintText, LIST_POLLING, labelTexts, latencyText, settingsText } from "../listing";
 import { Address, CheckState } from "../status";
 import { CertificatesCard } from "./certificates-card";
@@ -72,7 +72,7 @@ function SummaryCard({ check }: { check: ListedCheck }): VNode {
   const facts = {
     Check: (
       <code>
-        <Address text={check.check} />
+        <Address text={checkText(check)} />
       </code>
     ),
     Host: job && jobName(check) !== check.instance && check.instance,
