@@ -274,7 +274,7 @@ test("an operator pins a refused certificate, and an edit keeps the pin, the lab
 
     await press(page, `Pause ${url} of nas`);
     await row(page, url, "Paused").getByRole("link").click();
-    await isOn(page, "nas");
+    await isOn(page, `nas: ${untrusted.address}/administration/storage/healthcheck`);
     await press(page, `Edit ${url} of nas`);
     await fill(dialog, { Timeout: "40s" });
     await checkLayouts(page, "edit");
