@@ -1,4 +1,4 @@
-# Runs the steps of .ci/run as parallel jobs, for each pull request and each push to main. The release workflow calls it too.
+# Runs the lints and all tests as parallel jobs, for each pull request and each push to main. The release workflow calls it too.
 name: ci
 
 on:

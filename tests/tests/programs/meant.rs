@@ -188,7 +188,7 @@ fn an_edited_channel_keeps_its_secrets_and_one_without_a_recipient_is_refused() 
 
     let settings = json!({"url": "http://localhost:1/"});
     let moved = json!({"name": "ops", "kind": "webhook", "settings": settings, "replace": true});
-    assert!(admin.post_json("channels/add", &moved).text.contains("again: bearer_token"));
+    assert!(admin.post_json("channels/add", &moved).text.contains("again: `bearer_token`"));
 
     let chat = ["alerts", "add-channel", "chat", "rocketchat", "token=a", "token_id=b"];
     assert!(strobe.command(&chat).unwrap_err().contains("needs a recipient"));

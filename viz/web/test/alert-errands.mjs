@@ -202,11 +202,11 @@ test("a phone shows why alerts are not sent, and each button of a channel on one
 });
 
 test("the broker accepts every setting of every kind that the form offers", async () => {
-  const { CHANNEL_KINDS, initialValue, newChannel } = await load("pages/alerts/channels/kinds");
+  const { CHANNEL_KINDS, newChannel } = await load("pages/alerts/channels/kinds");
   const example = (setting) => {
     if (setting.key.endsWith("url")) return `${receiverUrl}/unused/`;
     if (setting.key === "smarthost") return new URL(receiverUrl).host;
-    return setting.placeholder || initialValue(setting) || "123";
+    return setting.placeholder || Object.keys(setting.choices ?? {}).find(Boolean) || "123";
   };
   for (const [kind, { settings }] of Object.entries(CHANNEL_KINDS)) {
     const typed = Object.fromEntries(settings.map((setting) => [setting.key, example(setting)]));

@@ -27,8 +27,9 @@ fn every_broker_lets_in_the_same_people_even_while_it_is_cut_off() {
     wait_for_status(&all, &earlier, 200);
 
     // Two of the three forward this, and the rights and the name go along.
-    let silence = [("filter", "a=b"), ("duration", "1h"), ("comment", "test"), ("by", "typed")];
-    for strobe in &all {
+    for (strobe, comment) in all.iter().zip(["first", "second", "third"]) {
+        let silence =
+            [("filter", "a=b"), ("duration", "1h"), ("comment", comment), ("by", "typed")];
         assert_eq!(at(strobe, &key).post("silences", &silence).status, 403);
         until_available(|| at(strobe, &earlier).post("silences", &silence));
     }
