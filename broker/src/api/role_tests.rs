@@ -27,7 +27,7 @@ const RIGHTS: &[[&str; 2]] = &[
          /api/v1/metadata /api/v1/status/buildinfo /api/v1/rules /api/v1/alerts
          /api/v2/status /api/v2/receivers GET:/api/v2/alerts /api/v2/alerts/groups
          GET:/api/v2/silences GET:/api/v2/silence/{id} /metrics
-         alerts alerts/summary alerts/history GET:silences channels channels/log oncall openapi.json
+         alerts alerts/summary alerts/history GET:silences silences/preview channels channels/log oncall openapi.json
          store/space store/conflicts
          live/grant hosts checks checks/series cluster history bursts rules rules/file rules/defaults rules/compile rules/rehearse",
     ],
