@@ -25,11 +25,11 @@ fn an_alert_keeps_its_state_between_its_start_and_its_end() {
 #[test]
 fn an_end_has_to_hold_for_all_of_keep_firing_for() {
     let mut story = AlertStory::firing("ends_when: y < 5, keep_firing_for: 1m");
-    for (second, script) in
-        [(1, "y < 5: a=1"), (50, "y: a=7"), (70, "y < 5: a=1"), (120, "y < 5: a=1")]
-    {
-        story.step(second, script, "");
+    // It is reported again whenever it begins or ceases to recover.
+    for (second, script) in [(1, "y < 5: a=1"), (50, "y: a=7"), (70, "y < 5: a=1")] {
+        story.step(second, script, "a fires");
     }
+    story.step(120, "y < 5: a=1", "");
     story.step(130, "y < 5: a=1", "a resolved");
 }
 

@@ -253,9 +253,11 @@ fn for_and_keep_firing_for_begin_again_after_a_break() {
         story.step(second, script, "");
     }
     story.step(16, high, "a fires");
-    for (second, script) in [(20, low), (30, high), (31, low), (50, low)] {
-        story.step(second, script, "");
+    // It is reported again whenever it begins or ceases to recover.
+    for (second, script) in [(20, low), (30, high), (31, low)] {
+        story.step(second, script, "a fires");
     }
+    story.step(50, low, "");
     story.step(51, low, "a resolved");
 }
 
@@ -263,9 +265,10 @@ fn for_and_keep_firing_for_begin_again_after_a_break() {
 fn a_clock_that_is_set_back_does_not_prolong_keep_firing_for() {
     let mut story = AlertStory::new("expr: x > 9, keep_firing_for: 20s");
     story.step(3600, "x > 9: a=10", "a fires");
-    for second in [3601, 2, 21] {
-        story.step(second, "x: a=1", "");
+    for second in [3601, 2] {
+        story.step(second, "x: a=1", "a fires");
     }
+    story.step(21, "x: a=1", "");
     story.step(22, "x: a=1", "a resolved");
 }
 
