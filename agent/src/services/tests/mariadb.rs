@@ -15,6 +15,8 @@ impl Database {
         let common = [
             "--no-defaults".to_owned(),
             format!("--datadir={}/data", dir.display()),
+            // A starting server deletes the temporary tables of all others in its folder.
+            format!("--tmpdir={}", dir.display()),
             format!("--user={user}"),
             "--innodb-log-file-size=4M".to_owned(),
         ];
