@@ -52,7 +52,8 @@ impl FeatureGate {
         }
     }
 
-    fn ask(&self, feature: ClusterFeature) -> Result<ProposalGate, ServiceError> {
+    /// Returns what stands in the way of `feature`, after asking the members if that may have changed.
+    pub(crate) fn ask(&self, feature: ClusterFeature) -> Result<ProposalGate, ServiceError> {
         let me = if self.plane.is_clustered() { self.plane.report()?.me } else { 0 };
         let view = match me {
             0 => FeatureView { feature: feature.name(), ..FeatureView::default() },

@@ -8,6 +8,7 @@
 //! link.secret     survives restarts, so that peers learn of a restart at once
 //! registry.redb   hosts, windows, tokens
 //! cluster.redb    what this broker promised to its cluster, if it is in one
+//! peers-upgraded  exists if no other member was of version 0.1.3 when they last answered
 //! store/          log and segments
 //! logs/           the log store
 //! copies/         other brokers' stores
@@ -135,6 +136,22 @@ pub(crate) fn note_logs(dir: &Path) {
     }
 }
 
+/// Returns what [`note_peers_upgraded`] was last given.
+pub(crate) fn are_peers_upgraded(dir: &Path) -> bool {
+    dir.join(PEERS_UPGRADED_FILE).exists()
+}
+
+/// Records for the next start whether all other members are newer than version 0.1.3.
+pub(crate) fn note_peers_upgraded(dir: &Path, are_upgraded: bool) {
+    let path = dir.join(PEERS_UPGRADED_FILE);
+    if are_upgraded == path.exists() {
+        return;
+    }
+
+    // It fails on a full disk, which is reported elsewhere, and the next call tries again.
+    drop(if are_upgraded { File::create(path).map(drop) } else { std::fs::remove_file(path) });
+}
+
 /// Overwrites the start of the version file. Both versions differ in one byte, so that is atomic and needs no space.
 pub(super) fn set_version(dir: &Path, version: &str) -> io::Result<()> {
     let path = dir.join("version");
@@ -195,6 +212,7 @@ pub(super) const EARLIER_VERSION: &str = "strobe state 2";
 const _: () = assert!(EARLIER_VERSION.len() == VERSION.len());
 pub(crate) const LOST_STORE_FILE: &str = "lost-store";
 const HAS_LOGS_FILE: &str = "has-logs";
+const PEERS_UPGRADED_FILE: &str = "peers-upgraded";
 const ENCRYPTED: &str = ", encrypted";
 pub(crate) const COPIES_DIR: &str = "copies";
 const LINK_SECRET: &str = "link.secret";

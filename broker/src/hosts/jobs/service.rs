@@ -18,7 +18,6 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
-use strobe_cluster::kinds::SINCE_0_1_3;
 use strobe_cluster::kinds::job_runs::{self, FAILED, JobChange, JobRecord, JobReport};
 
 #[derive(Debug)]
@@ -26,6 +25,7 @@ pub(crate) struct JobService {
     pub(super) plane: Arc<PlaneHandle>,
     pub(super) live_feed: LiveFeed,
     gate: Arc<FeatureGate>,
+    store: strobe_store::Store,
     config: Arc<BrokerConfig>,
     settings: LiveSettings,
     default_url: Mutex<Option<String>>,
@@ -42,6 +42,7 @@ impl JobService {
             live_feed,
             plane: parts.plane.clone(),
             gate: parts.gate.clone(),
+            store: parts.store.clone(),
             config: parts.config.clone(),
             settings: parts.settings.clone(),
             default_url: Mutex::default(),
@@ -146,7 +147,7 @@ impl JobService {
             hash: hash.to_vec(),
             exit_code,
             broker: self.own_id()?,
-            keeps_failure: self.gate.check(SINCE_0_1_3).is_ok(),
+            keeps_failure: !self.store.has_older_peers(),
         }))?;
 
         // The run is recorded, and an error would make the job report it again.

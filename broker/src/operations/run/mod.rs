@@ -10,7 +10,9 @@ mod room;
 pub(crate) mod scaling;
 
 use super::OperationServices;
+use crate::cluster::feature_support::ProposalGate;
 use crate::parts::BrokerParts;
+use crate::storage::state_dir;
 use crate::system::error::BrokerError;
 use std::time::Duration;
 use strobe_cluster::kinds::SINCE_0_1_3;
@@ -39,13 +41,23 @@ pub(crate) fn start(parts: &BrokerParts, services: &OperationServices) -> Result
     scaling::start(parts, services)
 }
 
-/// Tells the store whether a member may be of version 0.1.3. One that has not answered yet may.
+/// Tells the store whether a member may be of version 0.1.3.
+///
+/// The last answer holds while a member is silent, also across a restart. Otherwise each restart would write rollups
+/// without their resets until all members are up.
 fn watch_versions(parts: &BrokerParts) -> Result<(), BrokerError> {
-    parts.store.set_older_peers(parts.plane.is_clustered());
-    let BrokerParts { store, gate, .. } = parts.clone();
+    let BrokerParts { store, gate, config, plane, .. } = parts.clone();
+    store.set_older_peers(plane.is_clustered() && !state_dir::are_peers_upgraded(&config.dir));
     parts.threads.repeat("strobe-versions", move || {
-        let has_older_peers = gate.check(SINCE_0_1_3).is_err();
+        let has_older_peers = match gate.ask(SINCE_0_1_3) {
+            Ok(ProposalGate::Open) => false,
+            Ok(ProposalGate::Older(_)) => true,
+            Ok(ProposalGate::Held | ProposalGate::Unheard(_)) | Err(_) => {
+                return VERSIONS_EVERY / 5;
+            }
+        };
         store.set_older_peers(has_older_peers);
+        state_dir::note_peers_upgraded(&config.dir, !has_older_peers);
         if has_older_peers { VERSIONS_EVERY / 5 } else { VERSIONS_EVERY }
     })
 }
