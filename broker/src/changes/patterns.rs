@@ -211,6 +211,7 @@ mod tests {
             level,
             steps,
             samples: Vec::new(),
+            shapes: Vec::new(),
         }
     }
 

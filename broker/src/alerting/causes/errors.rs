@@ -165,6 +165,7 @@ mod tests {
             level,
             steps,
             samples: Vec::new(),
+            shapes: Vec::new(),
         }
     }
 

@@ -78,7 +78,7 @@ pub struct LogPattern {
     pub pattern: String,
     /// The LogQL stages that keep its lines.
     pub filter: String,
-    /// The other patterns of its service whose lines `pattern` matches too. `filter` excludes them.
+    /// Patterns for the other lines of its service that `pattern` matches too. `filter` excludes them.
     #[serde(default)]
     pub narrower: Vec<String>,
     /// Whether `pattern` also matches lines of another service.

@@ -50,6 +50,8 @@ pub use response::{
     LabelEncoding, QueryData, QueryResponse, QueryStats, ResultPoint, ResultSeries,
 };
 pub use statistics::overlaps::ExactPatternFilter;
-pub use statistics::patterns::{PatternList, PatternQuery, PatternStep, PatternSummary};
+pub use statistics::patterns::{
+    PatternList, PatternQuery, PatternShape, PatternStep, PatternSummary,
+};
 pub use statistics::top::{TopList, TopQuery, TopValue};
 pub use tail::poll::{TailPage, TailQuery};

@@ -2997,7 +2997,7 @@ export interface LogPattern {
    */
   matches_other_services: boolean;
   /**
-   * The other patterns of its service whose lines `pattern` matches too. `filter` excludes them.
+   * Patterns for the other lines of its service that `pattern` matches too. `filter` excludes them.
    */
   narrower: string[];
   /**

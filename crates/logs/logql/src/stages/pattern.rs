@@ -79,18 +79,13 @@ impl LinePattern {
 
     /// Returns whether a text fits as a whole, as it would [the regular expression](Self::to_regex).
     pub(crate) fn fits(&self, text: &[u8]) -> bool {
-        let mut literals = self.literals().peekable();
-        let Some(mut rest) = text.strip_prefix(literals.next().unwrap_or_default()) else {
-            return false;
-        };
-        while let Some(literal) = literals.next() {
-            if literals.peek().is_none() {
-                return rest.ends_with(literal);
-            }
-            let Some(at) = memchr::memmem::find(rest, literal) else { return false };
-            rest = rest.split_at(at + literal.len()).1;
+        let Some(mut rest) = text.strip_prefix(self.prefix.as_bytes()) else { return false };
+        let Some((last, earlier)) = self.captures.split_last() else { return rest.is_empty() };
+        for PatternCapture { terminator, .. } in earlier {
+            let Some(at) = terminator.find(rest) else { return false };
+            rest = rest.split_at(at + terminator.needle().len()).1;
         }
-        rest.is_empty()
+        rest.ends_with(last.terminator.needle())
     }
 
     /// Returns the longest text that every line that fits contains.

@@ -1,7 +1,7 @@
 //! The patterns of a query's lines, with their counts over time.
 
-pub use super::shape_table::PatternStep;
-use super::shape_table::{ShapeRow, ShapeRows, ShapeTable};
+use super::shape_table::{PatternRow, ShapeRow, ShapeRows, ShapeTable};
+pub use super::shape_table::{PatternShape, PatternStep};
 use crate::cluster::coverage::CoverageTask;
 use crate::cluster::encoding::encode_fields;
 use crate::cluster::gather::QueryRun;
@@ -55,6 +55,8 @@ pub struct PatternSummary {
     pub steps: Vec<PatternStep>,
     /// The beginnings of a few of them.
     pub samples: Vec<String>,
+    /// The shapes of its lines.
+    pub shapes: Vec<PatternShape>,
 }
 
 /// Asks for a broker's table of shapes.
@@ -103,7 +105,8 @@ impl LogEngine<'_> {
         let mut table = ShapeTable::default();
         let task = PatternTask { query: selection.text().to_owned(), time_ns, origin_ns, step_ns };
         run.scan_once(&task, &selected)?.into_values().for_each(|part| table.merge(part));
-        let ShapeRows { rows, ungrouped_lines } = table.into_patterns(levels_stay_apart);
+        let ungrouped_lines = table.ungrouped_lines();
+        let rows = table.into_patterns(levels_stay_apart);
 
         let mut warnings = run.warnings();
         if ungrouped_lines > 0 {
@@ -176,7 +179,7 @@ pub(crate) fn pattern_filter(pattern: &str) -> String {
     format!("|> {}", quoted(pattern))
 }
 
-fn summary(row: ShapeRow) -> PatternSummary {
+fn summary(PatternRow { row, shapes }: PatternRow) -> PatternSummary {
     let ShapeRow { service, text, lines, level, steps, samples } = row;
     PatternSummary {
         id: PatternId::of(&text),
@@ -186,5 +189,6 @@ fn summary(row: ShapeRow) -> PatternSummary {
         level,
         steps: steps.0,
         samples,
+        shapes,
     }
 }

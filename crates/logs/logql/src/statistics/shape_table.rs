@@ -46,6 +46,21 @@ pub(super) struct ShapeRow {
     pub(super) samples: Vec<String>,
 }
 
+/// The lines of a pattern, and the shapes that it was made of.
+pub(super) struct PatternRow {
+    pub(super) row: ShapeRow,
+    pub(super) shapes: Vec<PatternShape>,
+}
+
+/// One of the shapes of a pattern.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct PatternShape {
+    /// A pattern that matches all its lines.
+    pub text: String,
+    /// The beginnings of a few of them.
+    pub samples: Vec<String>,
+}
+
 /// The steps that have lines, in order. Most rare shapes have one, for which a tree would take ten times the memory.
 #[derive(Debug, Default)]
 pub(super) struct StepLines(pub(super) Vec<PatternStep>);
@@ -89,12 +104,17 @@ impl ShapeTable {
     }
 
     /// Returns one row for each pattern of each service, and of each level if `levels_stay_apart`. The largest is first.
-    pub(super) fn into_patterns(self, levels_stay_apart: bool) -> ShapeRows {
-        let mut rows = grouped(self.rows, levels_stay_apart);
-        rows.sort_by(|a, b| {
+    pub(super) fn into_patterns(self, levels_stay_apart: bool) -> Vec<PatternRow> {
+        let mut patterns = grouped(self.rows, levels_stay_apart);
+        patterns.sort_by(|PatternRow { row: a, .. }, PatternRow { row: b, .. }| {
             (Reverse(a.lines), &a.service, &a.text).cmp(&(Reverse(b.lines), &b.service, &b.text))
         });
-        ShapeRows { rows, ungrouped_lines: self.ungrouped_lines }
+        patterns
+    }
+
+    /// Returns how many lines were dropped for lack of room.
+    pub(super) fn ungrouped_lines(&self) -> u64 {
+        self.ungrouped_lines
     }
 
     fn add_text(&mut self, service: &str, entry: &LogEntry<'_>, text_hash: u64) -> usize {
@@ -147,7 +167,7 @@ impl ShapeTable {
         let mut rows = std::mem::take(&mut self.rows);
         if !self.is_incompressible {
             let before = rows.len();
-            rows = grouped(rows, true);
+            rows = grouped(rows, true).into_iter().map(|pattern| pattern.row).collect();
             self.is_incompressible = rows.len() > before - before / 4;
         }
         self.by_shape.clear();
@@ -217,7 +237,7 @@ impl Encode for StepLines {
 }
 
 /// Services are grouped apart, so that a pattern does not depend on what else the query selects.
-fn grouped(mut rows: Vec<ShapeRow>, levels_stay_apart: bool) -> Vec<ShapeRow> {
+fn grouped(mut rows: Vec<ShapeRow>, levels_stay_apart: bool) -> Vec<PatternRow> {
     let level = |row: &ShapeRow| levels_stay_apart.then_some(row.level);
     let is_same_group = |a: &ShapeRow, b: &ShapeRow| a.service == b.service && level(a) == level(b);
     rows.sort_by(|a, b| (&a.service, level(a), &a.text).cmp(&(&b.service, level(b), &b.text)));
@@ -242,10 +262,14 @@ fn grouped(mut rows: Vec<ShapeRow>, levels_stay_apart: bool) -> Vec<ShapeRow> {
             for &member in found.members.iter().take(SAMPLES_MAX) {
                 shapes[member].samples.iter().take(1).for_each(|it| pattern.add_sample(it.clone()));
             }
+            let mut members = Vec::new();
             for member in found.members {
-                pattern.absorb(std::mem::take(&mut shapes[member]));
+                let mut shape = std::mem::take(&mut shapes[member]);
+                let text = std::mem::take(&mut shape.text);
+                members.push(PatternShape { text, samples: shape.samples.clone() });
+                pattern.absorb(shape);
             }
-            patterns.push(pattern);
+            patterns.push(PatternRow { row: pattern, shapes: members });
         }
     }
     patterns

@@ -105,6 +105,35 @@ fn the_exact_filter_of_a_pattern_keeps_no_line_of_a_narrower_one() {
     assert_eq!(Vec::from_iter(kept), [60, 30]);
 }
 
+/// Common packages and common states each give a pattern, which matches some lines of the other kind.
+#[test]
+fn the_exact_filters_of_crossing_patterns_keep_only_their_own_lines() {
+    let states = ["unpacked", "installed", "half-installed", "half-configured", "triggers-pending"];
+    let mut texts = Vec::new();
+    for package in 0..400 {
+        let kind = if package % 5 == 0 { "all" } else { "amd64" };
+        let count =
+            if package % 97 == 0 { states.len() } else { 2 + usize::from(package % 3 == 0) };
+        let name = word(package + 1);
+        let status =
+            |state| format!("2027-01-10 07:00:00 status {state} {name}:{kind} 1.{package}");
+        texts.extend(states.iter().take(count).map(status));
+    }
+    let mut cluster = TestCluster::new(1);
+    cluster.append(1, &run_of_texts(SHOP, 1, 0, &texts));
+
+    let all = patterns(&cluster, SHOP).patterns;
+    let mut excluded_shapes = 0;
+    for pattern in &all {
+        let filter = ExactPatternFilter::of(pattern, &all);
+        let kept = cluster.texts(&format!("{SHOP} {}", filter.stages)).len();
+        assert_eq!((kept as u64, filter.is_ambiguous), (pattern.lines, false), "{}", filter.stages);
+        let is_shape = |text: &&String| all.iter().all(|other| other.text != **text);
+        excluded_shapes += filter.narrower.iter().filter(is_shape).count();
+    }
+    assert!(excluded_shapes > 0, "some patterns cross: {:?}", counts(&patterns(&cluster, SHOP)));
+}
+
 #[test]
 fn a_sample_is_never_a_hidden_or_deleted_line() {
     let mut cluster = TestCluster::new(1);
