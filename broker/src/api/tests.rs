@@ -146,6 +146,13 @@ fn history_stands_on_one_grid() {
     );
     assert_eq!((status, body.as_str()), (200, wanted.as_str()));
 
+    // Among all hosts a point looks back 3 steps, and still ends with the step of the last sample.
+    let (from, to) = (at(0), at(50));
+    let terms = r#"[{"metric":"node_x","how":"value","agg":"count"}]"#;
+    let (_, body) =
+        post(format!(r#"{{"from_ms":{from},"to_ms":{to},"pixels":5,"terms":{terms}}}"#));
+    assert!(body.contains(r#"[{"":[1,1,1,null,null,null,null,null,null,null,null]}]"#), "{body}");
+
     // It reported for six seconds of ten minutes: what it did then, not a hundredth of it.
     let (from, to) = (NOW_MS - 3_600_000, NOW_MS + 3_600_000);
     let terms = r#"[{"metric":"node_x","how":"rate","agg":"sum"}]"#;

@@ -14,6 +14,9 @@
 //! A term is evaluated as PromQL, so that a chart agrees with a query. A point is the mean over its step,
 //! because minima and maxima would not add up in stacked lines. Values have six significant digits, which
 //! is all that a chart shows and halves the bytes.
+//!
+//! A point looks back further than its step, so that a late sample leaves no hole. Where no sample follows, the points
+//! that only repeat older ones are dropped, so a line ends where the measurements do.
 
 use crate::hosts::HostServices;
 use crate::hosts::devices::DeviceChoice;
@@ -122,6 +125,18 @@ struct TimeGrid {
     step_ms: i64,
     interval_ms: i64,
     lookback_ms: i64,
+    /// The time between the host's samples, or 0 for all hosts.
+    sampled_every_ms: i64,
+}
+
+/// How a term reads the samples before each point.
+#[derive(Clone, Copy)]
+struct TermWindow {
+    length_ms: i64,
+    /// For how much longer than its last sample stands a line would go on.
+    overrun_ms: i64,
+    /// How far beyond the grid the term is evaluated, to find where a line ends.
+    beyond_ms: i64,
 }
 
 pub(crate) fn charts(call: &ServiceCall<'_, HostServices>) -> Result<ApiResponse, ServiceError> {
@@ -177,7 +192,9 @@ fn evaluate(
     for (index, term) in page.terms.iter().enumerate() {
         let (limits, deadline) = (query.limits, query.deadline);
         let text = term.promql(info.as_ref(), grid)?;
-        let output = engine.range(&text, grid.range, grid.step_ms, limits, deadline)?;
+        let end_ms = grid.range.end_ms + term.window(grid).beyond_ms;
+        let range = TimeRange { end_ms, ..grid.range };
+        let output = engine.range(&text, range, grid.step_ms, limits, deadline)?;
         body.raw(if index == 0 { "" } else { "," });
         if let QueryOutput::Matrix(series) = output {
             write_lines(&mut body, term, &series, grid);
@@ -219,6 +236,7 @@ impl TimeGrid {
         let step_ms = round.unwrap_or_else(|| (least_ms + DAY_MS - 1) / DAY_MS * DAY_MS);
 
         // Without a host, intervals may differ. The step stands in, as the slowest that the chart can show.
+        let sampled_every_ms = interval_ms.unwrap_or(0);
         let interval_ms = interval_ms.unwrap_or(step_ms).max(100);
         Ok(Self {
             // The grid lies on multiples of the step, so that a moment has the same value in every window.
@@ -229,11 +247,35 @@ impl TimeGrid {
             step_ms,
             interval_ms,
             lookback_ms: step_ms.max(3 * interval_ms),
+            sampled_every_ms,
         })
     }
 }
 
 impl ChartTerm {
+    fn window(&self, grid: TimeGrid) -> TermWindow {
+        // File systems are read every 5 s (agent.filesystem_interval) and ZFS every 15 s.
+        let slow_ms = match self.metric.as_str() {
+            metric if metric.starts_with("node_filesystem_") => 5000,
+            metric if metric.starts_with("node_zfs_") => 15_000,
+            _ => 0,
+        };
+        let every_ms = grid.sampled_every_ms.max(slow_ms);
+        let length_ms = grid.lookback_ms.max(slow_ms * 7 / 2);
+
+        // A sample stands until the next is a little overdue. A rate needs the one before it in the window too.
+        let stands_ms = grid.step_ms.max(every_ms * 3 / 2);
+        let earlier_ms = match self.how {
+            TermFunction::Rate => every_ms,
+            TermFunction::Value => 0,
+        };
+        let overrun_ms = (length_ms - stands_ms - earlier_ms).max(0);
+
+        // The newest rows of a fast metric may still be on their way.
+        let beyond_ms = if slow_ms > grid.sampled_every_ms { overrun_ms } else { 0 };
+        TermWindow { length_ms, overrun_ms, beyond_ms }
+    }
+
     /// Returns the PromQL expression for this term.
     fn promql(&self, info: Option<&HostInfo>, grid: TimeGrid) -> Result<String, ApiError> {
         // Names go into the expression unquoted, so they must not contain any of its syntax.
@@ -264,14 +306,6 @@ impl ChartTerm {
             // A plain selector would bridge five minutes of silence.
             TermFunction::Value => "avg_over_time",
         };
-        // File systems are read every 5 s (agent.filesystem_interval) and ZFS every 15 s, so a shorter window
-        // would show holes.
-        let least_ms = match self.metric.as_str() {
-            metric if metric.starts_with("node_filesystem_") => 17_500,
-            metric if metric.starts_with("node_zfs_") => 52_500,
-            _ => 0,
-        };
-
         let aggregate = match self.agg {
             TermAggregation::Sum => "sum",
             TermAggregation::Avg => "avg",
@@ -279,7 +313,7 @@ impl ChartTerm {
             TermAggregation::Count => "count",
         };
         let by = self.by.as_ref().map(|by| format!(" by ({by})")).unwrap_or_default();
-        let window_ms = grid.lookback_ms.max(least_ms);
+        let window_ms = self.window(grid).length_ms;
         let series = |metric: &str, more: &[String]| {
             format!(
                 "{function}({metric}{{{}}}[{window_ms}ms])",
@@ -302,6 +336,11 @@ impl ChartTerm {
 
 /// Writes a term's lines as `{"eth0":[1,2,null],…}`. A name is the value of the grouping label, or empty.
 fn write_lines(body: &mut JsonBody, term: &ChartTerm, series: &[RawSeries], grid: TimeGrid) {
+    let moments_until = |end_ms: i64| {
+        let moments = (0..).map(move |at| grid.range.start_ms + at * grid.step_ms);
+        moments.take_while(move |at_ms| *at_ms <= end_ms)
+    };
+
     body.raw("{");
     for (index, raw) in series.iter().enumerate() {
         let value = |name: &String| {
@@ -313,13 +352,29 @@ fn write_lines(body: &mut JsonBody, term: &ChartTerm, series: &[RawSeries], grid
 
         // The result has samples only where there is data, and the chart needs a `null` for each gap.
         let mut samples = raw.times.iter().zip(&raw.values).peekable();
-        let moments = (0..).map(|at| grid.range.start_ms + at * grid.step_ms);
-        body.list(moments.take_while(|at| *at <= grid.range.end_ms), |body, at_ms| {
-            let known = samples.next_if(|(time, _)| **time == at_ms).map(|(_, value)| *value);
-            body.raw(&known.map_or_else(|| "null".to_owned(), six_digits));
-        });
+        let window = term.window(grid);
+        let mut points: Vec<Option<f64>> = moments_until(grid.range.end_ms + window.beyond_ms)
+            .map(|at_ms| samples.next_if(|(time, _)| **time == at_ms).map(|(_, value)| *value))
+            .collect();
+        drop_overruns(&mut points, usize::try_from(window.overrun_ms / grid.step_ms).unwrap_or(0));
+
+        body.list(
+            points.into_iter().take(moments_until(grid.range.end_ms).count()),
+            |body, point| {
+                body.raw(&point.map_or_else(|| "null".to_owned(), six_digits));
+            },
+        );
     }
     body.raw("}");
+}
+
+/// Drops up to `count` points before each gap. The first point after a gap has a new sample, and stays.
+fn drop_overruns(points: &mut [Option<f64>], count: usize) {
+    for run in points.split_inclusive_mut(Option::is_none) {
+        if let [_first, rest @ .., None] = run {
+            rest.iter_mut().rev().take(count).for_each(|point| *point = None);
+        }
+    }
 }
 
 /// Formats a value as JSON, with six significant digits.
