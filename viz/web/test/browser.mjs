@@ -419,21 +419,27 @@ test("silence is shown as a hole, and idle interfaces are named but not drawn", 
     await fleet.agents["db-replica"].pauseDuring(() => sleep(5500));
     await holesAre(page, 1);
 
-    // Rows that are only late make no second hole.
-    await fleet.pauseDuring(() => sleep(4500));
-    await pointsArrive(page, 4);
-    assert.equal(await countHoles(page), 1);
+    // Rows that are only late leave no second hole. After the longer pause they come from the agent's spool.
+    for (const pauseMs of [4500, 9000]) {
+      await fleet.pauseDuring(() => sleep(pauseMs));
+      await pointsArrive(page, 4);
+      await holesAre(page, 1);
+    }
   }));
 
 test("a page that missed rows gets another snapshot, which closes the hole", async () => {
-  const prepare = (page) => editLiveMessages(page, (message) => (window.isDropping ? null : message));
+  const prepare = (page) =>
+    editLiveMessages(page, (message) => (window.dropped?.includes(message.type) ? null : message));
   const act = async (page) => {
     await chartsLoaded(page);
     await pointsArrive(page, 2);
-    await page.evaluate(() => (window.isDropping = true));
+    await page.evaluate(() => (window.dropped = ["row"]));
     await sleep(5500);
-    await page.evaluate(() => (window.isDropping = false));
+
+    // The snapshots that the page requests after a gap would close the hole too.
+    await page.evaluate(() => (window.dropped = ["snapshot"]));
     await holesAre(page, 1);
+    await page.evaluate(() => (window.dropped = []));
 
     // The server answers as it does to a browser that fell behind: with a snapshot that the page did not request.
     await repeatLiveRequest(page);

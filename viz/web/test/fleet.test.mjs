@@ -125,20 +125,22 @@ test("a host's facts name only its network cards and its global addresses", () =
 
 test("hosts with different intervals are compared at the same times", () => {
   const history = (step, load) => ({
+    now_ms: 60_000,
     from: 10_000,
     step,
     count: load.length,
     terms: COMPARISONS.flatMap(({ terms }) => terms).map(({ metric }) => (metric === "node_load1" ? { "": load } : {})),
   });
   const charts = combine(
-    [{ name: "fast" }, { name: "slow" }],
-    [history(1000, [1, 2, 3, 4, 5]), history(2000, [7, null, 9])],
+    [{ name: "fast" }, { name: "slow" }, { name: "dead" }],
+    [history(1000, [1, 2, 3, 4, 5]), history(2000, [7, null, 9]), history(1000, [6, 6, 6, null, null])],
   );
   assert.deepEqual(charts[COMPARISONS.findIndex(({ id }) => id === "load")], {
     times: [10, 12, 14],
     lines: [
       { name: "fast", values: [1, 3, 5] },
       { name: "slow", values: [7, null, 9] },
+      { name: "dead", values: [6, 6, null], hasEnded: true },
     ],
   });
 });

@@ -8,8 +8,8 @@ import { until } from "./process-kit.mjs";
 
 /** A point may show a sample that is this old. */
 const REACH_MS = 3500;
-/** File systems are read every 5 s. */
-const FILESYSTEM_REACH_MS = 17_500;
+/** File systems are read every 5 s, and a sample stands until the next is overdue. */
+const FILESYSTEM_REACH_MS = 8500;
 const MODES = { "I/O wait": "iowait", "Soft IRQ": "softirq" };
 const LOADS = { "1 minute": 1, "5 minutes": 5, "15 minutes": 15 };
 const FAULTS = { Errors: "errs", Drops: "drop", in: "receive", out: "transmit" };

@@ -17,7 +17,9 @@ const UNITS = { "%": 0.01, B: 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 };
 const TOLERANCE = 0.12;
 /** A card's line may go on for this long after a sample, and begin this long after an outage. */
 const CARD_SLACK_S = 8;
-/** The table has a point every 5 s, which after a reload may show a sample of 15 s before. */
+/** The table has a point every 5 s. One on each side of an outage may have samples, and a live one may be late. */
+const TABLE_STEP_MS = 5000;
+const TABLE_SLACK_STEPS = 2;
 const OUTAGE_MS_MIN = 22_000;
 
 /** A card's lines in order, each with the chart and line of measured-kit.mjs that have its samples. */
@@ -191,9 +193,10 @@ async function checkFleetCharts({ cards, table }) {
     await checkCard(cardOf(cards, host), host);
     for (const column of ["cpu", "network"]) {
       const spark = rowOf(table, host).locator(`[data-column=${column}] .spark-line`);
+      const gapMin = Math.floor((host.outage.toMs - host.outage.fromMs) / TABLE_STEP_MS) - TABLE_SLACK_STEPS;
       await until(
         `${host.name}: the table's ${column} has the outage`,
-        async () => longestGap(await readSpark(spark, 60)) > 0,
+        async () => longestGap(await readSpark(spark, 60)) >= gapMin,
       );
     }
   }

@@ -507,6 +507,14 @@ test("sparklines start from history and continue with live values", () => {
   assert.deepEqual(network.slice(-4), [null, 15, null, 3]);
 });
 
+test("the sparkline of a host that has just fallen silent ends with its last sample", () => {
+  const store = new FleetStore(() => false);
+  store.receive({ type: "fleet", now_ms: 20_000, hosts: [liveHost("a", { state: "stale", last_seen_ms: 8000 })] });
+  const terms = [1, 4, 10, 5].map((value) => ({ a: Array(4).fill(value) }));
+  store.receive({ type: "snapshot", answer: { data: { from: 5000, step: 5000, count: 4, terms } } });
+  assert.deepEqual(store.active(NO_INVENTORY)[0].trend.value.cpu.slice(-4), [0.25, 0.25, null, null]);
+});
+
 test("the cluster's raw samples, snapshots and backups reach as far as those of its worst broker", () => {
   const member = (from_ms, has_expired, more) => ({
     vitals: { segment_bytes: 10, wal_bytes: 1 },

@@ -26,6 +26,8 @@ export interface ChartLine {
   values: (number | null)[];
   /** Drawn in grey, such as free memory on top of a stack. */
   isMuted?: boolean;
+  /** As in `ChartData`, for a line with a source of its own. */
+  hasEnded?: boolean;
 }
 
 /** By the name of the line. */

@@ -43,9 +43,9 @@ interface EntriesProps extends Pick<LegendProps, "onToggle"> {
 function LegendEntries({ model, index, onToggle }: EntriesProps): VNode {
   const { lines, mode, dropped } = model.selection;
   const omitted = model.data.omitted ?? 0;
-  const shownValue = ({ values }: StyledLine) => {
+  const shownValue = ({ values, hasEnded = model.data.hasEnded }: StyledLine) => {
     if (index !== null) return values[index] ?? null;
-    return model.data.hasEnded ? null : newest(values);
+    return hasEnded ? null : newest(values);
   };
 
   return (
@@ -77,13 +77,13 @@ function LegendEntries({ model, index, onToggle }: EntriesProps): VNode {
 }
 
 function summarize(model: LineModel): string {
-  const parts = model.selection.lines.map(({ name, values }) => {
+  const parts = model.selection.lines.map(({ name, values, hasEnded = model.data.hasEnded }) => {
     const known = values.filter((value) => value !== null).map((value) => magnitude(value, model));
     const band = bandOf(name, model);
     const min = known.concat(band?.lows ?? []).reduce((a, b) => Math.min(a, b));
     const max = known.concat(band?.highs ?? []).reduce((a, b) => Math.max(a, b));
     const [last, low, high] = [known.at(-1)!, min, max].map((value) => formatValue(value, model));
-    return `${name} ${model.data.hasEnded ? "last" : "now"} ${last}, between ${low} and ${high}`;
+    return `${name} ${hasEnded ? "last" : "now"} ${last}, between ${low} and ${high}`;
   });
   return `${span(model.to - model.from)} up to ${moment(model.to)}. ${parts.join("; ")}.`;
 }

@@ -22,6 +22,8 @@ interface ComparisonSpec extends CardSpec {
 
 /** The broker returns up to 2 points for each. */
 const PIXELS = 300;
+/** The samples of the newest step may still be on their way. */
+const LATE_STEPS = 1;
 const MOUNTS = { by: "mountpoint", agg: "max", where: FILESYSTEMS_SHOWN } as const;
 
 const rate = (key: string, metric: string, more: Partial<Term> = {}): Term => ({
@@ -141,11 +143,18 @@ export function combine(hosts: ComparedHost[], histories: ChartHistory[]): Chart
       const answer = history.terms.slice(firstTerm, firstTerm + terms.length);
       const own = assemble(terms, answer, history, (moment) => new Map([["", figure(moment)]])).lines.get("");
       const values = timesMs.map((ms) => own?.[Math.round((ms - history.from) / history.step)] ?? null);
-      return { name: hosts[i]!.name, values: values.map((value) => (Number.isFinite(value) ? value : null)) };
+      const line = { name: hosts[i]!.name, values: values.map((value) => (Number.isFinite(value) ? value : null)) };
+      return hasEnded(own ?? [], history) ? { ...line, hasEnded: true } : line;
     });
     firstTerm += terms.length;
     return { times: timesMs.map((ms) => ms / 1000), lines };
   });
+}
+
+/** Whether the host was silent at the end of the window. One that ends in the future ends now. */
+function hasEnded(values: (number | null)[], { from, step, count, now_ms }: ChartHistory): boolean {
+  const newest = Math.min(count - 1, Math.floor((now_ms - from) / step));
+  return values.slice(Math.max(0, newest - LATE_STEPS)).every((value) => !Number.isFinite(value));
 }
 
 function fullestFileSystem(moment: Moment): number {

@@ -179,10 +179,13 @@ export class FleetStore {
     }
   }
 
-  private applyHistory({ count, terms }: ChartHistory): void {
+  private applyHistory({ from, step, count, terms }: ChartHistory): void {
     this.trendVersion.value += 1;
     for (const { host, samples } of this.entries.values()) {
-      const [busy, total, received, sent] = terms.map((term) => term[host.peek().instance]);
+      // The broker ends a line only at a gap, and a host that has just fallen silent has none yet.
+      const { instance, state, last_seen_ms } = host.peek();
+      const end = state === "fresh" || !last_seen_ms ? count : Math.max(0, Math.ceil((last_seen_ms - from) / step) + 1);
+      const [busy, total, received, sent] = terms.map((term) => term[instance]?.slice(0, end));
       for (let i = 0; i < TREND_POINTS; i += 1) {
         const at = count - TREND_POINTS + i;
         samples[i] = (busy?.[at] ?? Number.NaN) / (total?.[at] || 1);

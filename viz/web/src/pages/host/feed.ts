@@ -4,6 +4,8 @@
 // line means the same on either side of the join. A page that was too slow for the rows gets another snapshot, which
 // replaces all its data. A host without an agent has no live stream, so its snapshots are polled.
 //
+// After an outage an agent sends its backlog, of which the live stream has no rows. So a gap brings further snapshots.
+//
 // A live window moves with the rows. While the host is silent, it follows the clock instead.
 
 import { batch, computed, type Signal, signal } from "@preact/signals";
@@ -49,6 +51,8 @@ const COLLECT_MS = 60;
 const ROW_SPREAD_MS_MAX = 500;
 /** A longer silence, in steps, is drawn as a gap. */
 const GAP_STEPS = 3.5;
+/** When the snapshots after a gap are requested. A long backlog takes a while. */
+const BACKLOG_WAITS_MS = [2000, 10_000, 60_000];
 
 export class HostFeed {
   /** The window that the charts show. */
@@ -82,6 +86,11 @@ export class HostFeed {
   private collectTimer = 0;
   private collectingSinceMs = 0;
   private retryTimer = 0;
+  private backlogTimers: number[] = [];
+  /** The snapshot ended with a gap, and no row has come since. */
+  private isSnapshotBehind = false;
+  /** The next snapshot was requested for a backlog. */
+  private isRefresh = false;
 
   constructor(
     private readonly hostId: string,
@@ -115,23 +124,35 @@ export class HostFeed {
     this.window.value = window;
     this.isLoading.value = true;
     this.averagedStepMs.value = null;
-    if (instanceOfId(this.hostId) !== null) {
-      this.unwatch = this.poll();
-      return;
-    }
-
-    const time = selection.fixed ? { from_ms: window.from, to_ms: window.to } : { range_ms: window.to - window.from };
-    const history = { ...time, pixels, terms: TERMS.map(historyTerm) };
-    const subscription = { host: this.hostId, names: [...METRICS], rows: !selection.fixed, history };
-    this.unwatch = live.watch(subscription, (message) => batch(() => this.receive(message)));
+    if (instanceOfId(this.hostId) === null) this.watch();
+    else this.unwatch = this.poll();
   }
 
   stop(): void {
     this.unwatch();
     clearTimeout(this.retryTimer);
     clearTimeout(this.collectTimer);
+    this.backlogTimers.forEach(clearTimeout);
     this.collectTimer = 0;
     this.tracker = null;
+  }
+
+  private watch(): void {
+    const { selection, pixels } = this;
+    const { from, to } = currentWindow(selection);
+    const time = selection.fixed ? { from_ms: from, to_ms: to } : { range_ms: to - from };
+    const history = { ...time, pixels, terms: TERMS.map(historyTerm) };
+    const subscription = { host: this.hostId, names: [...METRICS], rows: !selection.fixed, history };
+    this.unwatch = live.watch(subscription, (message) => batch(() => this.receive(message)));
+  }
+
+  private awaitBacklog(): void {
+    const refresh = () => {
+      this.isRefresh = true;
+      this.watch();
+    };
+    this.backlogTimers.forEach(clearTimeout);
+    this.backlogTimers = BACKLOG_WAITS_MS.map((ms) => window.setTimeout(refresh, ms));
   }
 
   private isReportedSilent(): boolean {
@@ -200,6 +221,11 @@ export class HostFeed {
       if (!this.selection.fixed) trimEnd(chart.grid);
       this.publish(chart);
     }
+
+    // A host whose clock lags has such a gap in each snapshot, and must not ask for ever.
+    const isBehind = this.charts.some(({ grid }) => grid!.lines.size > 0 && grid!.times.length < history.count - 2);
+    this.isSnapshotBehind = isBehind && !this.isRefresh;
+    this.isRefresh = false;
   }
 
   private fail(reason: string): void {
@@ -222,6 +248,9 @@ export class HostFeed {
     const { from, to } = this.window.peek();
     const start = this.selection.texts ? currentWindow(this.selection).from : point.t - (to - from);
     this.window.value = { from: start, to: point.t };
+    // The outage may have begun before the snapshot, as when the broker has restarted.
+    if (point.gap || this.isSnapshotBehind) this.awaitBacklog();
+    this.isSnapshotBehind = false;
     this.isSilent.value = point.gap;
 
     const readings = readingsByMetric(point, this.info);

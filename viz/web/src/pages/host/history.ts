@@ -26,8 +26,8 @@ export interface LoadedHistory {
   approximations: string[];
 }
 
-/** A scrape may be late or missed without leaving a hole. */
-const LOOKBACK_INTERVALS = 3;
+/** A sample stands until the next is overdue. A rate also needs the one before it. */
+const LOOKBACK_INTERVALS = { value: 1.5, rate: 2.5 };
 
 export async function loadHistory(request: HistoryRequest, signal: AbortSignal): Promise<LoadedHistory> {
   const { hostId, window, pixels, terms } = request;
@@ -88,7 +88,7 @@ async function loadScrapedHistory(
   const scopeOf = ({ how }: Term): TermScope => ({
     matchers: hostMatchers({ instance, job }),
     rangeFunction: rangeFunctionOf(how, stepMs === intervalMs),
-    rangeMs: Math.max(stepMs, LOOKBACK_INTERVALS * intervalMs),
+    rangeMs: Math.max(stepMs, Math.round(LOOKBACK_INTERVALS[how] * intervalMs)),
   });
   const { history, approximations } = await queryTerms(terms, scopeOf, stepsUpTo(window, stepMs), signal);
   return { history: { ...history, interval_ms: intervalMs }, approximations };
