@@ -93,7 +93,8 @@ impl LinePattern {
         self.literals().max_by_key(|literal| literal.len()).unwrap_or_default()
     }
 
-    fn literals(&self) -> impl Iterator<Item = &[u8]> {
+    /// Returns the texts before, between and after the captures.
+    pub(crate) fn literals(&self) -> impl Iterator<Item = &[u8]> {
         let terminators = self.captures.iter().map(|capture| capture.terminator.needle());
         [self.prefix.as_bytes()].into_iter().chain(terminators)
     }

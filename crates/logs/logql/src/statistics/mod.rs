@@ -5,6 +5,7 @@
 
 mod heavy_hitters;
 pub(crate) mod overlaps;
+mod pattern_shape;
 pub(crate) mod patterns;
 mod shape_table;
 pub(crate) mod top;

@@ -2,7 +2,8 @@
 //!
 //! A wildcard stands for any text, so `job <_> done` alone would also keep the lines of `job <_> failed but is done`.
 
-use super::patterns::{PatternShape, PatternSummary, pattern_filter};
+use super::pattern_shape::ShapeTest;
+use super::patterns::{PatternSummary, pattern_filter};
 use crate::stages::LinePattern;
 use strobe_log_syntax::quoting::quoted;
 
@@ -23,6 +24,7 @@ pub struct ExactPatternFilter {
 struct Exclusions<'a> {
     pattern: &'a PatternSummary,
     compiled: Vec<LinePattern>,
+    bytes: usize,
     filter: ExactPatternFilter,
 }
 
@@ -31,26 +33,27 @@ impl ExactPatternFilter {
     #[must_use]
     pub fn of(pattern: &PatternSummary, all: &[PatternSummary]) -> Self {
         let filter = Self { stages: pattern_filter(&pattern.text), ..Self::default() };
-        let Ok(own) = LinePattern::for_filter(&pattern.text) else { return filter };
+        let Some(own) = ShapeTest::of(&pattern.text) else { return filter };
 
-        let mut exclusions = Exclusions { pattern, compiled: Vec::new(), filter };
+        let mut exclusions = Exclusions { pattern, compiled: Vec::new(), bytes: 0, filter };
         for other in all {
-            let is_same_service = other.service == pattern.service;
-            let mut reached = other.shapes.iter().filter(|shape| reaches(&own, shape)).peekable();
-            if is_same_service && other.text == pattern.text || reached.peek().is_none() {
+            let mut reached = other.shapes.iter().filter(|shape| own.reaches(shape)).peekable();
+            if reached.peek().is_none() {
                 continue;
             }
 
-            if !is_same_service {
+            if other.service != pattern.service {
                 exclusions.filter.matches_other_services = true;
-            } else if !exclusions.add(&other.text) {
+            } else if other.text != pattern.text && !exclusions.add(&other.text) {
                 // The two patterns cross, but each line has only one shape.
                 for shape in reached {
                     exclusions.filter.is_ambiguous |= !exclusions.add(&shape.text);
                 }
             }
         }
-        exclusions.filter
+        let mut filter = exclusions.filter;
+        filter.stages += &excluding_stages(&filter.narrower);
+        filter
     }
 }
 
@@ -60,26 +63,31 @@ impl Exclusions<'_> {
         if self.compiled.iter().any(|wider| wider.fits(text.as_bytes())) {
             return true;
         }
-        if self.filter.stages.len() + text.len() > STAGES_BYTES_MAX {
+        if self.bytes + text.len() > EXCLUDED_BYTES_MAX {
             return false;
         }
-        let Ok(narrower) = LinePattern::for_filter(text) else { return false };
-        if self.pattern.shapes.iter().any(|shape| reaches(&narrower, shape)) {
+        let Some(narrower) = ShapeTest::of(text) else { return false };
+        if self.pattern.shapes.iter().any(|shape| narrower.reaches(shape)) {
             return false;
         }
 
-        self.compiled.push(narrower);
-        self.filter.stages += &format!(" !> {}", quoted(text));
+        self.compiled.push(narrower.pattern);
+        self.bytes += text.len();
         self.filter.narrower.push(text.to_owned());
         true
     }
 }
 
-/// Returns whether a pattern matches all lines of a shape, or one of its samples.
-fn reaches(pattern: &LinePattern, shape: &PatternShape) -> bool {
-    let mut texts = std::iter::once(&shape.text).chain(&shape.samples);
-    texts.any(|text| pattern.fits(text.as_bytes()))
+/// A query may have only 100 patterns and regular expressions, so many patterns become one expression.
+fn excluding_stages(patterns: &[String]) -> String {
+    if patterns.len() <= STAGES_MAX {
+        return patterns.iter().map(|text| format!(" !> {}", quoted(text))).collect();
+    }
+    let to_regex = |text: &String| regex::escape(text).replace("<_>", ".*");
+    let alternatives: Vec<String> = patterns.iter().map(to_regex).collect();
+    format!(" !~ {}", quoted(&format!("(?s)^(?:{})$", alternatives.join("|"))))
 }
 
+const STAGES_MAX: usize = 20;
 /// A filter has to fit into a URL.
-const STAGES_BYTES_MAX: usize = 8 << 10;
+const EXCLUDED_BYTES_MAX: usize = 8 << 10;

@@ -1,7 +1,8 @@
 //! The patterns of a query's lines, with their counts over time.
 
+pub use super::pattern_shape::PatternShape;
+pub use super::shape_table::PatternStep;
 use super::shape_table::{PatternRow, ShapeRow, ShapeRows, ShapeTable};
-pub use super::shape_table::{PatternShape, PatternStep};
 use crate::cluster::coverage::CoverageTask;
 use crate::cluster::encoding::encode_fields;
 use crate::cluster::gather::QueryRun;

@@ -4,6 +4,7 @@
 //! drops the rarest rows and counts their lines as ungrouped.
 
 use super::abridged;
+use super::pattern_shape::PatternShape;
 use crate::cluster::encoding::{Encode, encode_fields};
 use foldhash::HashMap;
 use foldhash::quality::RandomState;
@@ -50,15 +51,6 @@ pub(super) struct ShapeRow {
 pub(super) struct PatternRow {
     pub(super) row: ShapeRow,
     pub(super) shapes: Vec<PatternShape>,
-}
-
-/// One of the shapes of a pattern.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct PatternShape {
-    /// A pattern that matches all its lines.
-    pub text: String,
-    /// The beginnings of a few of them.
-    pub samples: Vec<String>,
 }
 
 /// The steps that have lines, in order. Most rare shapes have one, for which a tree would take ten times the memory.
@@ -266,7 +258,7 @@ fn grouped(mut rows: Vec<ShapeRow>, levels_stay_apart: bool) -> Vec<PatternRow> 
             for member in found.members {
                 let mut shape = std::mem::take(&mut shapes[member]);
                 let text = std::mem::take(&mut shape.text);
-                members.push(PatternShape { text, samples: shape.samples.clone() });
+                members.push(PatternShape::new(text, shape.samples.clone()));
                 pattern.absorb(shape);
             }
             patterns.push(PatternRow { row: pattern, shapes: members });

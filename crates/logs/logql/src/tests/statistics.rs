@@ -134,6 +134,21 @@ fn the_exact_filters_of_crossing_patterns_keep_only_their_own_lines() {
     assert!(excluded_shapes > 0, "some patterns cross: {:?}", counts(&patterns(&cluster, SHOP)));
 }
 
+/// A query may have only 100 patterns.
+#[test]
+fn the_exact_filter_of_a_wide_pattern_excludes_many_others() {
+    let statement =
+        |at| format!("{} {}-{} (5) {}", word(at), word(at + 200), word(at + 400), word(at + 600));
+    let texts = Vec::from_iter((1..=150).map(statement).chain(["17".to_owned()]));
+    let mut cluster = TestCluster::new(1);
+    cluster.append(1, &run_of_texts(SHOP, 1, 0, &texts));
+
+    let all = patterns(&cluster, SHOP).patterns;
+    let filter = ExactPatternFilter::of(all.iter().find(|it| it.text == "<_>").unwrap(), &all);
+    assert_eq!(filter.narrower.len(), 150);
+    assert_eq!(cluster.texts(&format!("{SHOP} {}", filter.stages)), ["17"]);
+}
+
 #[test]
 fn a_sample_is_never_a_hidden_or_deleted_line() {
     let mut cluster = TestCluster::new(1);

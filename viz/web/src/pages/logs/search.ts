@@ -19,6 +19,7 @@ export const IGNORE_ERRORS = " | drop __error__, __error_details__";
 /** Every line has this field. */
 export const LEVEL_FIELD = "detected_level";
 
+const EXCLUDING_STAGES_MAX = 20;
 /** Holds a line's text while it is tested together with its service. */
 const LINE_LABEL = "strobe_line";
 
@@ -107,13 +108,23 @@ function parserStages(fields: readonly FieldName[]): string {
 
 function patternLineFilters({ value, isNegated, scope }: LogFilter): string {
   if (isNegated) return scope ? "" : ` !> ${quote(value)}`;
-  return ` |> ${quote(value)}${(scope?.except ?? []).map((narrower) => ` !> ${quote(narrower)}`).join("")}`;
+
+  // A query may have only 100 patterns and regular expressions.
+  const except = scope?.except ?? [];
+  const exclusions =
+    except.length <= EXCLUDING_STAGES_MAX
+      ? except.map((narrower) => ` !> ${quote(narrower)}`)
+      : [` !~ ${quote(`(?s)^(?:${patternsAsRegex(except)})$`)}`];
+  return ` |> ${quote(value)}${exclusions.join("")}`;
+}
+
+function patternsAsRegex(patterns: string[]): string {
+  return patterns.map((text) => text.split(WILDCARD).map(escapeRegex).join(".*")).join("|");
 }
 
 /** Line filters can neither look at the service nor be joined by "unless". Label filters can. */
 function scopedHiding(patterns: readonly LogFilter[]): string {
-  const regexOf = (texts: string[]) =>
-    quote(`(?s)${texts.map((text) => text.split(WILDCARD).map(escapeRegex).join(".*")).join("|")}`);
+  const regexOf = (texts: string[]) => quote(`(?s)${patternsAsRegex(texts)}`);
   const tests = patterns.flatMap(({ value, isNegated, scope }) => {
     if (!isNegated || !scope) return [];
     const exception = scope.except.length > 0 ? ` or ${LINE_LABEL}=~${regexOf(scope.except)}` : "";
