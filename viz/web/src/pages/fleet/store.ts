@@ -176,6 +176,12 @@ export class FleetStore {
       samples.copyWithin(0, 1);
       samples[TREND_POINTS - 1] = cpu ?? Number.NaN;
       samples[2 * TREND_POINTS - 1] = (rx ?? Number.NaN) + (tx ?? 0);
+
+      // A host counts as up for 3 of its intervals, in which its last figures were only repeated.
+      const { state, last_seen_ms } = host.peek();
+      if (state === "fresh" || !last_seen_ms) continue;
+      const silent = Math.min(TREND_POINTS, Math.floor((nowMs - last_seen_ms) / TREND_STEP_MS));
+      for (const end of [TREND_POINTS, 2 * TREND_POINTS]) samples.fill(Number.NaN, end - silent, end);
     }
   }
 

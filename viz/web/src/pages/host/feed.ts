@@ -21,17 +21,7 @@ import type { ChartData } from "../../charts/data";
 import { type ChartSpec, GROUPS, METRICS, TERMS } from "./chart-specs";
 import { loadHistory } from "./history";
 import { type Point, type Reading, Tracker } from "./rates";
-import {
-  append,
-  assemble,
-  evaluate,
-  type Grid,
-  historyTerm,
-  lastSlowValues,
-  type Moment,
-  trim,
-  trimEnd,
-} from "./terms";
+import { append, assemble, evaluate, type Grid, historyTerm, lastGauges, type StandIn, trim, trimEnd } from "./terms";
 
 interface ChartState {
   spec: ChartSpec;
@@ -39,12 +29,14 @@ interface ChartState {
   grid: Grid | null;
   /** The last point covers only part of a step, so the next one replaces it. */
   isLastPointOpen: boolean;
-  /** The snapshot's last values of the slow terms. They stand in until the first live row of each arrives. */
-  slowValues: Moment;
+  /** File systems and ZFS have rows only every few seconds. */
+  standIns: StandIn[];
 }
 
 const RETRY_MS = 5000;
 const POLL_MS_MIN = 10_000;
+/** A live rate begins two samples after a snapshot, which would show with such a host. So its snapshots are polled. */
+const POLLED_INTERVAL_MS_MIN = 5000;
 /** The sections of one sample arrive as separate rows, which are collected for this long. */
 const COLLECT_MS = 60;
 /** Rows whose times are further apart become separate points. */
@@ -71,7 +63,7 @@ export class HostFeed {
       data: signal(undefined),
       grid: null,
       isLastPointOpen: false,
-      slowValues: new Map(),
+      standIns: [],
     })),
   );
   /** No chart has a line: the window is outside the time in which the host reported. */
@@ -125,7 +117,7 @@ export class HostFeed {
     this.isLoading.value = true;
     this.averagedStepMs.value = null;
     if (instanceOfId(this.hostId) === null) this.watch();
-    else this.unwatch = this.poll();
+    else this.unwatch = this.poll(POLL_MS_MIN);
   }
 
   stop(): void {
@@ -164,11 +156,11 @@ export class HostFeed {
   }
 
   /** Returns the function that ends it. */
-  private poll(): () => void {
+  private poll(everyMsMin: number): () => void {
     const { hostId, selection, pixels } = this;
     const { from, to } = this.window.peek();
     const polling = startPolling({
-      everyMs: selection.fixed ? undefined : Math.max(POLL_MS_MIN, (to - from) / pixels),
+      everyMs: selection.fixed ? undefined : Math.max(everyMsMin, (to - from) / pixels),
       load: async (signal) => {
         const window = currentWindow(selection);
         return { window, ...(await loadHistory({ hostId, window, pixels, terms: TERMS }, signal)) };
@@ -190,6 +182,9 @@ export class HostFeed {
       this.approximations = approximationsOf(message.answer);
       if (data) this.applySnapshot(data);
       else this.fail(error ?? "no reason was given");
+      if (!data || this.selection.fixed || data.interval_ms < POLLED_INTERVAL_MS_MIN) return;
+      this.unwatch();
+      this.unwatch = this.poll(data.interval_ms);
     } else if (message.type === "columns") {
       this.tracker?.columns(message.section, message.schema, message.columns);
     } else if (message.type === "row") {
@@ -216,7 +211,7 @@ export class HostFeed {
       const { terms, finish } = chart.spec;
       const own = series.splice(0, terms.length);
       chart.grid = assemble(terms, own, history, finish);
-      chart.slowValues = lastSlowValues(terms, own);
+      chart.standIns = lastGauges(terms, own, history.now_ms);
       chart.isLastPointOpen = false;
       if (!this.selection.fixed) trimEnd(chart.grid);
       this.publish(chart);
@@ -272,7 +267,9 @@ export class HostFeed {
     const hasGap = point.gap || (last > 0 && seconds - last > silenceMax);
     if (hasGap && !chart.isLastPointOpen) append(grid, last + this.stepMs / 1000, new Map(), false);
 
-    const moment = new Map([...chart.slowValues, ...evaluate(chart.spec.terms, readings)]);
+    chart.standIns = chart.standIns.filter(({ metric, untilMs }) => !readings.has(metric) && point.t < untilMs);
+    const moment = evaluate(chart.spec.terms, readings);
+    for (const { key, value } of chart.standIns) moment.set(key, value);
     const values = point.gap ? new Map() : chart.spec.finish(moment);
     append(grid, seconds, values, chart.isLastPointOpen);
     chart.isLastPointOpen = !point.closed;

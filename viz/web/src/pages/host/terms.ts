@@ -24,6 +24,14 @@ export type Moment = Map<string, number>;
 export type Lines = Map<string, number | null>;
 export type Finish = (moment: Moment) => Lines;
 
+/** A value of a snapshot, which holds until the first live row with its metric. */
+export interface StandIn {
+  metric: string;
+  key: string;
+  value: number;
+  untilMs: number;
+}
+
 /** Seconds since 1970, and for each line as many values. */
 export interface Grid {
   times: number[];
@@ -32,6 +40,8 @@ export interface Grid {
 
 /** How far the value of a slow term reaches. It is the lookback of PromQL. */
 const SLOW_REACH_MS = 300_000;
+/** File systems are read every 5 s. */
+const STAND_IN_MS = 7500;
 
 /** As the broker takes it. */
 export function historyTerm({ metric, how, agg, by, where, total }: Term): ChartTerm {
@@ -96,14 +106,20 @@ export function assemble(
   return { times, lines };
 }
 
-/** The newest value of each slow term in a chart's part of a snapshot. */
-export function lastSlowValues(terms: readonly Term[], answer: readonly ChartHistory["terms"][number][]): Moment {
-  const moment: Moment = new Map();
-  terms.forEach(({ key, isSlow }, at) => {
-    const value = isSlow ? answer[at]?.[""]?.filter((one) => one !== null).at(-1) : undefined;
-    if (value !== undefined) moment.set(key, value);
-  });
-  return moment;
+/** The newest values of the gauges in a chart's part of a snapshot, by their metric. */
+export function lastGauges(
+  terms: readonly Term[],
+  answer: readonly ChartHistory["terms"][number][],
+  nowMs: number,
+): StandIn[] {
+  return terms.flatMap((term, at) =>
+    Object.entries(answer[at] ?? {}).flatMap(([label, values]) => {
+      const value = (term.isSlow ? values : values.slice(-2)).filter((one) => one !== null).at(-1);
+      const key = term.by ? `${term.key}|${label}` : term.key;
+      const untilMs = nowMs + (term.isSlow ? SLOW_REACH_MS : STAND_IN_MS);
+      return term.how === "value" && value !== undefined ? { metric: term.metric, key, value, untilMs } : [];
+    }),
+  );
 }
 
 /** Forgets the end of which nothing is known: live points belong there, whatever the clocks say. */
