@@ -1,19 +1,19 @@
 //! [`Broker`], the handle by which a program starts, asks and stops a broker. The work is done behind it, by the
 //! features that `api/services.rs` lists.
 
-use crate::access::routes::sign_in::is_sign_in_path;
 use crate::api::dispatch;
 use crate::api::services::Services;
-use crate::http::requester::Requester;
-use crate::http::response;
-use crate::metrics::live_feed::Subscription;
 use crate::run::lifecycle::RunningBroker;
 use crate::run::signals;
-use crate::settings::config::BrokerConfig;
-use crate::system::error::BrokerError;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use strobe_broker_access::routes::sign_in::is_sign_in_path;
+use strobe_broker_base::http::requester::Requester;
+use strobe_broker_base::http::response;
+use strobe_broker_base::settings::config::BrokerConfig;
+use strobe_broker_base::system::error::BrokerError;
+use strobe_broker_metrics::live_feed::Subscription;
 use strobe_promql::CallerHandle;
 use strobe_store::Store;
 use strobe_wire::message::{ApiRequest, ApiResponse, HttpAnswer};
@@ -126,7 +126,7 @@ impl Broker {
     /// Names the dashboard that links in notifications lead to, unless `broker.alerts.external_url` is set.
     pub fn set_dashboard_url(&self, url: &str) {
         self.running.services.hosts.jobs.set_default_url(url);
-        *crate::system::threads::lock(&self.running.services.access.dashboard_url) =
+        *strobe_broker_base::system::threads::lock(&self.running.services.access.dashboard_url) =
             Some(url.to_owned());
         // If the agreed state cannot be read now, the URL takes effect when it next is.
         drop(self.running.services.alerting.documents.set_default_url(url));

@@ -1,7 +1,7 @@
 //! Entry points for the fuzz targets into code that is otherwise private. Not part of any normal build.
 
-pub use crate::access::fuzz::credentials;
-pub use crate::logs::mysql::fuzz::archive_columns;
+pub use strobe_broker_access::fuzz::credentials;
+pub use strobe_broker_logs::mysql::fuzz::archive_columns;
 pub use strobe_store::fuzz::{
     BlockParts, RecoveredLog, WalOp, block, block_of, block_round_trip, segment, wal,
 };
@@ -53,7 +53,7 @@ pub fn promql(kind: u8, text: &str) {
 /// # Panics
 /// If an unsigned token is accepted, or a signed one is misread.
 pub fn link_token(data: &[u8]) {
-    crate::alerting::links::fuzz(data);
+    strobe_broker_alerting::links::fuzz(data);
 }
 
 /// A store with counters, gauges, a histogram, a stale marker and a gap, for three instances.

@@ -60,7 +60,8 @@ fn load_config(args: &[String]) -> Result<BrokerConfig, String> {
     let settings = program::settings(KEYS, args).map_err(|why| why.to_string())?;
     let home = std::env::var_os("HOME").map(PathBuf::from);
     let root = nix::unistd::geteuid().is_root();
-    BrokerConfig::of(&settings, home.as_deref().map(Path::new), root).map_err(|why| why.to_string())
+    strobe_broker::config::parse(&settings, home.as_deref().map(Path::new), root)
+        .map_err(|why| why.to_string())
 }
 
 fn help() -> String {

@@ -47,7 +47,7 @@ impl LoadedSettings {
     /// Parses the broker's configuration.
     pub(crate) fn broker(&self) -> Result<broker::BrokerConfig, CliError> {
         let root = nix::unistd::geteuid().is_root();
-        broker::BrokerConfig::of(&self.settings, home().as_deref(), root).map_err(CliError::library)
+        broker::parse(&self.settings, home().as_deref(), root).map_err(CliError::library)
     }
 
     /// Parses the agent's configuration.

@@ -1,13 +1,13 @@
 //! Makes the audit entry of a call, without its secrets, and decides whether it may be summed up with others.
 
 use super::services::{RouteHandler, Services};
-use crate::access::audit::record::{AuditRecord, cut};
-use crate::http::audit_event::{AuditEvent, AuditNote};
-use crate::http::form::FormParams;
-use crate::http::requester::{Requester, RequesterRole};
-use crate::http::response;
-use crate::http::route_entry::{RouteAccess, RouteAudit, RouteEntry};
 use serde_json::Value;
+use strobe_broker_access::audit::record::{AuditRecord, cut};
+use strobe_broker_base::http::audit_event::{AuditEvent, AuditNote};
+use strobe_broker_base::http::form::FormParams;
+use strobe_broker_base::http::requester::{Requester, RequesterRole};
+use strobe_broker_base::http::response;
+use strobe_broker_base::http::route_entry::{RouteAccess, RouteAudit, RouteEntry};
 use strobe_wire::message::{ApiRequest, ApiResponse};
 
 /// A call that has been answered or refused.

@@ -4,10 +4,10 @@
 //! dashboard in this process and for those in `broker.trusted_dashboards`, from memory and without blocking.
 
 use super::services::Services;
-use crate::http::response;
-use crate::system::clock::wall_s;
-use crate::system::threads::lock;
 use serde::{Deserialize, Serialize};
+use strobe_broker_base::http::response;
+use strobe_broker_base::system::clock::wall_s;
+use strobe_broker_base::system::threads::lock;
 use strobe_wire::message::{ApiRequest, ApiResponse};
 
 /// The body, as JSON, of a request to [`CERTIFICATE_PATH`].

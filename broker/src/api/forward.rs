@@ -5,19 +5,19 @@
 //! forwarded at most once, so brokers that disagree about the leader cannot pass it around.
 
 use super::services::Services;
-use crate::alerting::alert_service::AlertingPlace;
-use crate::http::account::{AccountGrant, AccountRecord, AccountRole};
-use crate::http::audit_event::AuditNote;
-use crate::http::call::CallEffects;
-use crate::http::error::ServiceError;
-use crate::http::proof::{AccountProof, ProvenAccount};
-use crate::http::requester::{Requester, RequesterRole};
-use crate::http::response;
-use crate::peers::FORWARD_PATH;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
 use std::sync::Arc;
+use strobe_broker_alerting::alert_service::AlertingPlace;
+use strobe_broker_base::http::account::{AccountGrant, AccountRecord, AccountRole};
+use strobe_broker_base::http::audit_event::AuditNote;
+use strobe_broker_base::http::call::CallEffects;
+use strobe_broker_base::http::error::ServiceError;
+use strobe_broker_base::http::proof::{AccountProof, ProvenAccount};
+use strobe_broker_base::http::requester::{Requester, RequesterRole};
+use strobe_broker_base::http::response;
+use strobe_broker_base::peers::FORWARD_PATH;
 use strobe_promql::CallerHandle;
 use strobe_wire::limits::API_ANSWER_BYTES_MAX;
 use strobe_wire::message::{ApiRequest, ApiResponse, RequestOrigin};

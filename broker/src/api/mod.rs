@@ -6,7 +6,7 @@
 //!                         services.rs: the list of features, and the table of their routes
 //! ```
 //!
-//! To add a route, write its handler and add an entry to its feature's `routes/table.rs`; `http/handler.rs` explains
+//! To add a route, write its handler and add an entry to its feature's `routes/table.rs`; `base/src/http/handler.rs` explains
 //! the signature. Name it in `role_tests.rs` too, so that no route is opened to a role by accident.
 //!
 //! Errors are `{"status":"error","errorType":…,"error":…}`, as in Prometheus, with 400 (the request is wrong), 401,
@@ -22,20 +22,24 @@ mod permission;
 pub(crate) mod services;
 mod standalone;
 
-pub use crate::access::fair_share::share_of;
-pub use crate::access::routes::sign_in::is_sign_in_path;
-pub use crate::hosts::routes::history::PATH as HISTORY;
-pub use crate::http::log_paths::{
+pub use standalone::handle;
+pub use strobe_broker_access::fair_share::share_of;
+pub use strobe_broker_access::routes::sign_in::is_sign_in_path;
+pub use strobe_broker_base::http::log_paths::{
     CATEGORIZE_PARAM, LOKI_TAIL_PATH, LogRequestKind, TENANT_PARAM, is_elasticsearch_path,
     is_loki_path,
 };
-pub use crate::http::query_paths::is_sample_query;
-pub use crate::http::requester::{Requester, RequesterRole};
-pub use crate::http::time::{moment, moment_ms};
-pub use crate::metrics::routes::bursts::PATH as BURSTS;
-pub use crate::metrics::routes::write::{TYPED_REFUSAL_QUERY, WRITTEN_HEADERS, is_sample_push};
-pub use standalone::handle;
+pub use strobe_broker_base::http::query_paths::is_sample_query;
+pub use strobe_broker_base::http::requester::{Requester, RequesterRole};
+pub use strobe_broker_base::http::time::{moment, moment_ms};
+pub use strobe_broker_hosts::routes::history::PATH as HISTORY;
+pub use strobe_broker_metrics::routes::bursts::PATH as BURSTS;
+pub use strobe_broker_metrics::routes::write::{
+    TYPED_REFUSAL_QUERY, WRITTEN_HEADERS, is_sample_push,
+};
 
+#[cfg(test)]
+mod limit_tests;
 #[cfg(test)]
 mod role_tests;
 #[cfg(test)]

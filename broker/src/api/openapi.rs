@@ -1,19 +1,23 @@
 //! Makes an OpenAPI 3.0 document of the table of routes.
 
 use super::services::{ROUTES, Services};
-use crate::alerting::routes::alertmanager;
 use crate::api::services::RouteHandler;
-use crate::http::body::BodyShape;
-use crate::http::call::ServiceCall;
-use crate::http::error::ServiceError;
-use crate::http::param::{ParamKind, RouteParam};
-use crate::http::requester::RequesterRole::{Administrator, Anonymous, Operator, Viewer, Writer};
-use crate::http::response::{self, ErrorBody};
-use crate::http::route_entry::{ParamSource, RouteAccess, RouteAudit, RouteEntry, RouteScope};
-use crate::metrics::routes::store_handler::StoreHandler;
 use schemars::SchemaGenerator;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
+use strobe_broker_alerting::routes::alertmanager;
+use strobe_broker_base::http::body::BodyShape;
+use strobe_broker_base::http::call::ServiceCall;
+use strobe_broker_base::http::error::ServiceError;
+use strobe_broker_base::http::param::{ParamKind, RouteParam};
+use strobe_broker_base::http::requester::RequesterRole::{
+    Administrator, Anonymous, Operator, Viewer, Writer,
+};
+use strobe_broker_base::http::response::{self, ErrorBody};
+use strobe_broker_base::http::route_entry::{
+    ParamSource, RouteAccess, RouteAudit, RouteEntry, RouteScope,
+};
+use strobe_broker_metrics::routes::store_handler::StoreHandler;
 use strobe_wire::message::ApiResponse;
 
 /// The named schemas of the document. A field with a default is optional in a request, but not in a response.

@@ -2,12 +2,12 @@
 
 use super::dashboard::{GRANT_FOR_WRITE, GRANT_PATH};
 use super::services::{RouteHandler, Services};
-use crate::http::account::AccountRole;
-use crate::http::error::ServiceError;
-use crate::http::proof::CredentialError;
-use crate::http::requester::{Requester, RequesterRole};
-use crate::http::route_entry::{RouteAccess, RouteEntry, RouteScope};
-use crate::system::clock::wall_ms;
+use strobe_broker_base::http::account::AccountRole;
+use strobe_broker_base::http::error::ServiceError;
+use strobe_broker_base::http::proof::CredentialError;
+use strobe_broker_base::http::requester::{Requester, RequesterRole};
+use strobe_broker_base::http::route_entry::{RouteAccess, RouteEntry, RouteScope};
+use strobe_broker_base::system::clock::wall_ms;
 use strobe_wire::message::ApiRequest;
 
 /// Fails with 401 if the requester has to sign in, and with 403 if that would not help.

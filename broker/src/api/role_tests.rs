@@ -4,9 +4,9 @@ use super::dispatch::no_such_path;
 use super::route_tests::TestBroker;
 use super::services::{ROUTES, RouteHandler};
 use super::test_accounts::{stranger, with_key};
-use crate::access::counts::AuthEvent;
-use crate::http::requester::RequesterRole;
-use crate::http::route_entry::{RouteEntry, RouteScope};
+use strobe_broker_access::counts::AuthEvent;
+use strobe_broker_base::http::requester::RequesterRole;
+use strobe_broker_base::http::route_entry::{RouteEntry, RouteScope};
 use strobe_wire::message::RequestOrigin;
 
 /// Who may call what over HTTP; `open` is anybody at an open listener. It is stated apart from the table, so that

@@ -3,13 +3,12 @@
 use super::dispatch::{answer_broker, answer_forwarded, answer_http, answer_owner, no_such_path};
 use super::forward::ForwardedRequest;
 use super::services::ROUTES;
-use crate::http::requester::{Requester, RequesterRole};
-use crate::http::route_entry::{RouteAccess, RouteAudit};
 use crate::run::config::KEYS;
 use crate::run::lifecycle::RunningBroker;
-use crate::settings::config::BrokerConfig;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
+use strobe_broker_base::http::requester::{Requester, RequesterRole};
+use strobe_broker_base::http::route_entry::{RouteAccess, RouteAudit};
 use strobe_promql::CallerHandle;
 use strobe_wire::message::{ApiRequest, ApiResponse};
 
@@ -94,7 +93,7 @@ impl TestBroker {
         let args = ["--dir", dir.to_str().unwrap(), "--broker-listen", "127.0.0.1:0"];
         let args: Vec<String> = args.iter().chain(more).map(ToString::to_string).collect();
         let settings = strobe_wire::program::settings(KEYS, &args).unwrap();
-        Self(RunningBroker::start(BrokerConfig::of(&settings, None, false).unwrap()).unwrap())
+        Self(RunningBroker::start(crate::config::parse(&settings, None, false).unwrap()).unwrap())
     }
 
     /// Asks at the door that gives this role.
@@ -133,11 +132,13 @@ impl Drop for TestBroker {
 
 /// Has everything that an HTTP server can set, even the owner's name.
 fn browser() -> Requester {
-    Requester::anonymous()
-        .with_identity(Some("ann".into()))
-        .with_address("127.0.0.1:4711".parse().ok())
-        .with_authorization(Some("Bearer hunter2".into()))
-        .with_cookie(Some("session=hunter2".into()))
+    Requester::from(strobe_wire::message::RequestOrigin {
+        cookie: "session=hunter2".into(),
+        ..Default::default()
+    })
+    .with_identity(Some("ann".into()))
+    .with_address("127.0.0.1:4711".parse().ok())
+    .with_authorization(Some("Bearer hunter2".into()))
 }
 
 #[test]

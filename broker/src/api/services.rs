@@ -1,37 +1,37 @@
 //! The list of features: their services, their threads and their routes.
 
 use super::openapi;
-use crate::access::audit::AuditLog;
-use crate::access::{self, AccessServices};
-use crate::alerting::{self, AlertingServices};
-use crate::changes::{self, ChangeServices};
-use crate::copies::{self, CopyService};
-use crate::dashboards::{self, DashboardService};
-use crate::forwarding::{self, ForwardingService};
-use crate::hosts::check_service::{CheckMessage, CheckService};
-use crate::hosts::{self, HostServices};
-use crate::http::handler::{ServiceHandler, route};
-use crate::http::response;
-use crate::http::route_entry::RouteAccess::{Peer, Read};
-use crate::http::route_entry::RouteEntry;
-use crate::http::route_entry::RouteMethods::{Get, Post};
-use crate::http::route_entry::RouteScope::{Refused, Unaffected};
-use crate::logs::{self, LogServices};
-use crate::metrics::routes::store_handler::StoreHandler;
-use crate::metrics::routes::table::store_routes;
-use crate::metrics::writer::WriterInput;
-use crate::scraping::{self, ScrapeService};
 use strobe_aggregator::config::AggregatorConfig;
+use strobe_broker_access::audit::AuditLog;
+use strobe_broker_access::{self as access, AccessServices};
+use strobe_broker_alerting::{self as alerting, AlertingServices};
+use strobe_broker_base::http::handler::{ServiceHandler, route};
+use strobe_broker_base::http::response;
+use strobe_broker_base::http::route_entry::RouteAccess::{Peer, Read};
+use strobe_broker_base::http::route_entry::RouteEntry;
+use strobe_broker_base::http::route_entry::RouteMethods::{Get, Post};
+use strobe_broker_base::http::route_entry::RouteScope::{Refused, Unaffected};
+use strobe_broker_changes::{self as changes, ChangeServices};
+use strobe_broker_copies::{self as copies, CopyService};
+use strobe_broker_dashboards::{self as dashboards, DashboardService};
+use strobe_broker_forwarding::{self as forwarding, ForwardingService};
+use strobe_broker_hosts::check_service::{CheckMessage, CheckService};
+use strobe_broker_hosts::{self as hosts, HostServices};
+use strobe_broker_logs::{self as logs, LogServices};
+use strobe_broker_metrics::routes::store_handler::StoreHandler;
+use strobe_broker_metrics::routes::table::store_routes;
+use strobe_broker_metrics::writer::WriterInput;
+use strobe_broker_scraping::{self as scraping, ScrapeService};
 
-use crate::metrics::{self, MetricServices};
-use crate::operations::{self, OperationServices};
-use crate::parts::BrokerParts;
-use crate::peers::{FORWARD_PATH, PeerClient};
-use crate::reports;
-use crate::storage::{self, StorageServices};
-use crate::system::error::BrokerError;
 use std::sync::mpsc::{Receiver, SyncSender};
 use std::sync::{Arc, LazyLock};
+use strobe_broker_base::parts::BrokerParts;
+use strobe_broker_base::peers::{FORWARD_PATH, PeerClient};
+use strobe_broker_base::storage::{self, StorageServices};
+use strobe_broker_base::system::error::BrokerError;
+use strobe_broker_metrics::{self as metrics, MetricServices};
+use strobe_broker_operations::reports;
+use strobe_broker_operations::{self as operations, OperationServices};
 
 /// The services of all features.
 #[derive(Debug)]

@@ -2,10 +2,10 @@
 
 use super::route_tests::TestBroker;
 use super::test_accounts::{PASSWORD, local_browser, stranger, with_cookies};
-use crate::access::counts::AuthEvent;
-use crate::http::account::{AccountRole, ExternalIdentity};
-use crate::http::proof::{CredentialError, SessionClaims};
-use crate::system::clock::{wall_ms, wall_s};
+use strobe_broker_access::counts::AuthEvent;
+use strobe_broker_base::http::account::{AccountRole, ExternalIdentity};
+use strobe_broker_base::http::proof::{CredentialError, SessionClaims};
+use strobe_broker_base::system::clock::{wall_ms, wall_s};
 use strobe_wire::message::{ClientCertificate, RequestOrigin};
 
 const READ: &str = "GET /api/v1/labels";

@@ -3,9 +3,9 @@
 
 use super::dispatch::{call_query, find_route, no_such_path};
 use crate::api::services::RouteHandler;
-use crate::http::requester::Requester;
-use crate::metrics::query_service::QueryContext;
-use crate::metrics::routes::store_handler::StoreHandler;
+use strobe_broker_base::http::requester::Requester;
+use strobe_broker_metrics::query_service::QueryContext;
+use strobe_broker_metrics::routes::store_handler::StoreHandler;
 use strobe_promql::{Deadline, QueryEngine, QueryLimits};
 use strobe_wire::message::{ApiRequest, ApiResponse};
 

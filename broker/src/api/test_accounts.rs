@@ -2,8 +2,8 @@
 
 use super::dispatch::answer_http;
 use super::route_tests::TestBroker;
-use crate::http::requester::RequesterRole;
 use serde_json::Value;
+use strobe_broker_base::http::requester::RequesterRole;
 use strobe_promql::CallerHandle;
 use strobe_wire::message::{ApiRequest, ApiResponse, HttpAnswer, RequestOrigin};
 

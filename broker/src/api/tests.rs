@@ -125,13 +125,13 @@ fn history_stands_on_one_grid() {
             (id == HostId(7)).then(|| HostInfo { hello, ..HostInfo::default() })
         };
         let limits = QueryLimits::usual();
-        let query = crate::metrics::query_service::QueryContext::new(
+        let query = strobe_broker_metrics::query_service::QueryContext::new(
             &engine,
             &limits,
             NOW_MS,
             Deadline::never(),
         );
-        let answer = crate::hosts::routes::history::answer(&query, body.as_bytes(), host);
+        let answer = strobe_broker_hosts::routes::history::answer(&query, body.as_bytes(), host);
         (answer.status, String::from_utf8(answer.body).unwrap())
     };
     let (host, from, to) = (HostId(7), at(0), at(8));

@@ -1,44 +1,45 @@
 //! Starts a broker and stops it, each in the order that loses nothing.
 
 use super::seeded::{SeededStart, reenter_cluster};
-use crate::access::audit::AuditLog;
-use crate::alerting::run::watch as alert_watch;
 use crate::api::control;
 use crate::api::services::Services;
-use crate::cluster::feature_gate::FeatureGate;
-use crate::cluster::run::{PlaneHandle, RAFT_FILE};
-use crate::hosts::certificates::CertificateIssuer;
-use crate::hosts::check_service::{CheckMessage, CheckService};
-use crate::logs::ingest::demotion::{AccountScopes, ScopeWatcher};
-use crate::metrics::ingest::Ingest;
-use crate::metrics::live_feed::LiveFeed;
-use crate::metrics::run::writer;
-use crate::metrics::write_service::WRITES_MAX;
-use crate::metrics::writer::WriteCommand;
-use crate::operations::settings_applier::SettingsApplier;
-use crate::operations::{backup, restore};
-use crate::parts::BrokerParts;
-use crate::peers::{LETTERS_MAX, PeerClient};
-use crate::scraping::kubernetes::pod_labels;
 use crate::sessions::run::network::{NetworkLoop, NetworkSocket};
 use crate::sessions::run::requests::{self, RequestPools};
 use crate::sessions::run::{admissions, early_handshakes};
 use crate::sessions::{LogRelay, SessionParts, SessionServer, StreamAddress, TURNS_MAX};
-use crate::settings::config::{BrokerConfig, query_memory_total, trusted_dashboards};
-use crate::settings::ingest_threads::start_helpers;
-use crate::settings::live::{LiveSettings, is_retention_minimum, store_config};
-use crate::storage::bucket::BucketService;
-use crate::storage::redis_service as redis;
-use crate::storage::registry::{HostRegistry, LoadedRegistry, SavedWindow};
-use crate::storage::state_dir::{self, StateDir};
-use crate::system::broker_health::BrokerFault;
-use crate::system::clock::{monotonic, wall_ms, wall_s};
-use crate::system::error::BrokerError;
-use crate::system::query_memory::QueryMemoryPool;
-use crate::system::threads::{BrokerThreads, join, lock, spawn, wake};
-use crate::{copies, logs};
 use std::sync::mpsc::{channel, sync_channel};
 use std::sync::{Arc, Mutex};
+use strobe_broker_access::audit::AuditLog;
+use strobe_broker_alerting::run::watch as alert_watch;
+use strobe_broker_base::cluster::feature_gate::FeatureGate;
+use strobe_broker_base::cluster::run::{PlaneHandle, RAFT_FILE};
+use strobe_broker_base::parts::BrokerParts;
+use strobe_broker_base::peers::{LETTERS_MAX, PeerClient};
+use strobe_broker_base::settings::config::{BrokerConfig, query_memory_total, trusted_dashboards};
+use strobe_broker_base::settings::ingest_threads::start_helpers;
+use strobe_broker_base::settings::live::{LiveSettings, is_retention_minimum, store_config};
+use strobe_broker_base::storage::bucket::BucketService;
+use strobe_broker_base::storage::redis_service as redis;
+use strobe_broker_base::storage::registry::{HostRegistry, LoadedRegistry, SavedWindow};
+use strobe_broker_base::storage::state_dir::{self, StateDir};
+use strobe_broker_base::system::broker_health::BrokerFault;
+use strobe_broker_base::system::clock::{monotonic, wall_ms, wall_s};
+use strobe_broker_base::system::error::BrokerError;
+use strobe_broker_base::system::query_memory::QueryMemoryPool;
+use strobe_broker_base::system::threads::{BrokerThreads, join, lock, spawn, wake};
+use strobe_broker_copies as copies;
+use strobe_broker_hosts::certificates::CertificateIssuer;
+use strobe_broker_hosts::check_service::{CheckMessage, CheckService};
+use strobe_broker_logs as logs;
+use strobe_broker_logs::ingest::demotion::{AccountScopes, ScopeWatcher};
+use strobe_broker_metrics::ingest::Ingest;
+use strobe_broker_metrics::live_feed::LiveFeed;
+use strobe_broker_metrics::run::writer;
+use strobe_broker_metrics::write_service::WRITES_MAX;
+use strobe_broker_metrics::writer::WriteCommand;
+use strobe_broker_operations::settings_applier::SettingsApplier;
+use strobe_broker_operations::{backup, restore};
+use strobe_broker_scraping::kubernetes::pod_labels;
 use strobe_log_store::OpenedLogStore;
 use strobe_store::{OpenedStore, Store, StoreWriter};
 use strobe_wire::ids::Seq;
@@ -78,7 +79,7 @@ impl RunningBroker {
     #[expect(clippy::too_many_lines, reason = "one flat list: every step once, in order")]
     pub(crate) fn start(config: BrokerConfig) -> Result<Self, BrokerError> {
         check_files(&config)?;
-        let aggregator = crate::forwarding::keys::read_config(&config.settings)?;
+        let aggregator = strobe_broker_forwarding::keys::read_config(&config.settings)?;
         let seeded = SeededStart::of(&config)?;
         restore::restore_if_asked(&config).map_err(BrokerError::io("restore this broker"))?;
         let state_dir = open_state_dir(&config)?;
@@ -111,7 +112,7 @@ impl RunningBroker {
         let health = peers.health.clone();
         health.set(BrokerFault::LostStore, has_lost_store);
         let (plane_senders, plane_receivers) =
-            crate::cluster::run::queues(Arc::clone(&waker), health.clone());
+            strobe_broker_base::cluster::run::queues(Arc::clone(&waker), health.clone());
         let plane = Arc::new(PlaneHandle::new(&config, address, authority, plane_senders));
         let query_bytes = query_memory_total(&config.settings).expect("checked with the config");
         let threads = Arc::new(BrokerThreads::default());
@@ -270,7 +271,8 @@ fn open_state_dir(config: &BrokerConfig) -> Result<StateDir, BrokerError> {
 
     // The directory is locked before anything in it is touched.
     let state_dir = StateDir::open(&config.dir)?;
-    let unlocked = crate::storage::encryption::unlock(config).map_err(std::io::Error::other);
+    let unlocked =
+        strobe_broker_base::storage::encryption::unlock(config).map_err(std::io::Error::other);
     unlocked.map_err(BrokerError::io("unlock the state directory"))?;
 
     // A crash during a backup leaves its links behind.

@@ -1,15 +1,15 @@
 //! Loads every file that a broker's settings name, each with the code that a running broker uses for it.
 
-use crate::access::oidc;
-use crate::alerting::run::watch;
-use crate::hosts::run::probes::check_probe_credentials;
-use crate::logs::mysql::settings::MysqlSettings;
-use crate::scraping::kubernetes::pod_labels;
-use crate::scraping::kubernetes::settings::KubeSettings;
-use crate::settings::config::BrokerConfig;
-use crate::storage::bucket::keys::BucketSettings;
-use crate::storage::encryption;
 use std::path::Path;
+use strobe_broker_access::oidc;
+use strobe_broker_alerting::run::watch;
+use strobe_broker_base::settings::config::BrokerConfig;
+use strobe_broker_base::storage::bucket::keys::BucketSettings;
+use strobe_broker_base::storage::encryption;
+use strobe_broker_hosts::run::probes::check_probe_credentials;
+use strobe_broker_logs::mysql::settings::MysqlSettings;
+use strobe_broker_scraping::kubernetes::pod_labels;
+use strobe_broker_scraping::kubernetes::settings::KubeSettings;
 
 /// Returns warnings, also of the files without which a broker runs, but not as it is meant to.
 ///
@@ -19,7 +19,7 @@ pub fn check_named_files(config: &BrokerConfig) -> Result<Vec<String>, String> {
     let settings = &config.settings;
     let named = |key: &'static str| move |why: String| format!("{key}: {why}");
     let mut warnings = watch::check_files(config)?;
-    warnings.extend(crate::dashboards::check_files(settings));
+    warnings.extend(strobe_broker_dashboards::check_files(settings));
 
     super::seeded::SeededStart::of(config).map_err(|why| why.to_string())?;
 

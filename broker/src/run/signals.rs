@@ -1,11 +1,11 @@
 //! Waits for the signals that stop a broker or make it read its files again.
 
-use crate::alerting::documents::ReloadScope;
 use crate::api::services::Services;
-use crate::dashboards::ProvisioningScope;
-use crate::http::audit_event::AuditEvent;
 use nix::sys::signal::{SigSet, Signal};
 use std::io::{self, IsTerminal};
+use strobe_broker_alerting::documents::ReloadScope;
+use strobe_broker_base::http::audit_event::AuditEvent;
+use strobe_broker_dashboards::ProvisioningScope;
 
 /// Returns at SIGINT or SIGTERM, and reloads at each SIGHUP.
 pub(crate) fn wait_for_stop(services: &Services) -> io::Result<()> {

@@ -1,10 +1,10 @@
-//! The network loop's end of the queues to [`crate::hosts::admission`].
+//! The network loop's end of the queues to [`strobe_broker_hosts::admission`].
 
 use super::stream::StreamAddress;
-use crate::hosts::admission::{AdmissionOrder, AdmissionRequest};
-use crate::http::error::ServiceError;
 use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, SyncSender};
+use strobe_broker_base::http::error::ServiceError;
+use strobe_broker_hosts::admission::{AdmissionOrder, AdmissionRequest};
 
 #[derive(Debug)]
 pub(crate) struct AdmissionQueues {

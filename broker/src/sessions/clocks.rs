@@ -1,7 +1,7 @@
 //! Records a host event while a host's clock is wrong, and ends it when the clock is right again.
 
-use crate::storage::host_events::{HostEvent, HostEvents};
 use std::collections::BTreeMap;
+use strobe_broker_base::storage::host_events::{HostEvent, HostEvents};
 use strobe_wire::ids::HostId;
 
 /// The hosts whose last frame showed a wrong clock, and by how many whole seconds it was ahead.

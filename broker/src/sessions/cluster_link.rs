@@ -13,15 +13,15 @@
 
 use super::connections::ConnectionTable;
 use super::stream::{StreamAddress, StreamRole, StreamState};
-use crate::cluster::links::PeerLinks;
-use crate::cluster::run::ClusterLinkParts;
-use crate::cluster::{PeerMessage, PlaneCommand, ShardMap, host_record};
 use bytes::{BufMut, Bytes, BytesMut};
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
 use std::time::{Duration, Instant};
+use strobe_broker_base::cluster::links::PeerLinks;
+use strobe_broker_base::cluster::run::ClusterLinkParts;
+use strobe_broker_base::cluster::{PeerMessage, PlaneCommand, ShardMap, host_record};
 use strobe_wire::ids::HostId;
 use strobe_wire::link::{Alpn, CloseReason, ConnId, DialMode, DistrustReason, QuicLink};
 use strobe_wire::message::{ControlMessage, Hello, frame_prefix};

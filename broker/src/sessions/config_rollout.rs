@@ -13,15 +13,15 @@
 
 use super::agents::AgentSessions;
 use super::stream::OutgoingMessage;
-use crate::cluster::PlaneCommand;
-use crate::metrics::ingest::{HostBoot, SessionId};
-use crate::settings::desired::{Canary, ConfigTrial, DesiredConfig, VersionValues};
-use crate::storage::registry::HostRegistry;
-use crate::storage::remote_config::RunningConfig;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
 use std::time::{Duration, Instant};
+use strobe_broker_base::cluster::PlaneCommand;
+use strobe_broker_base::settings::desired::{Canary, ConfigTrial, DesiredConfig, VersionValues};
+use strobe_broker_base::storage::registry::HostRegistry;
+use strobe_broker_base::storage::remote_config::RunningConfig;
+use strobe_broker_metrics::ingest::{HostBoot, SessionId};
 use strobe_wire::fleet_config::{DIGEST_WANTS_PIPELINES, PIPELINES};
 use strobe_wire::ids::BootId;
 use strobe_wire::message::{ControlMessage, digest};

@@ -1,10 +1,10 @@
 //! The table of open connections and their streams, and the order in which streams are read.
 
 use super::stream::{StreamAddress, StreamEnd, StreamState};
-use crate::http::response;
 use foldhash::HashMap;
 use std::collections::VecDeque;
 use std::net::IpAddr;
+use strobe_broker_base::http::response;
 use strobe_wire::limits::{API_ANSWER_BYTES_MAX, MESSAGE_BYTES_MAX};
 use strobe_wire::link::{Alpn, ConnId, QuicLink, StreamId};
 use strobe_wire::message::ApiResponse;

@@ -3,9 +3,9 @@
 
 use super::connections::{ConnectionState, ConnectionTable};
 use super::stream::StreamAddress;
-use crate::hosts::certificates::{CertificateIssuer, EnrolmentRequest};
 use crate::sessions::error::SessionError;
-use crate::storage::registry::HostRegistry;
+use strobe_broker_base::storage::registry::HostRegistry;
+use strobe_broker_hosts::certificates::{CertificateIssuer, EnrolmentRequest};
 use strobe_wire::link::{ConnId, LinkError, QuicLink};
 use strobe_wire::message::ControlMessage;
 

@@ -1,6 +1,6 @@
 //! Why a message cannot be handled. The connection is then closed, and the other end is shown the text.
 
-use crate::http::error::ServiceError;
+use strobe_broker_base::http::error::ServiceError;
 use strobe_wire::link::{DistrustReason, StreamError};
 use strobe_wire::message::MessageError;
 
@@ -13,7 +13,7 @@ pub(crate) enum SessionError {
     #[error(transparent)]
     Distrust(#[from] DistrustReason),
     #[error(transparent)]
-    Ingest(#[from] crate::metrics::ingest::SessionRefusal),
+    Ingest(#[from] strobe_broker_metrics::ingest::SessionRefusal),
     /// Why a certificate is not renewed.
     #[error("{0}")]
     Renewal(String),

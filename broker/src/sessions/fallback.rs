@@ -10,9 +10,9 @@
 //!
 //! There is at most one record for each host with a certificate.
 
-use crate::metrics::ingest::SessionId;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
+use strobe_broker_metrics::ingest::SessionId;
 use strobe_wire::ids::HostId;
 
 /// The hosts whose agents have lately failed to reach a broker.
@@ -204,7 +204,7 @@ const STAY_MAX: Duration = Duration::from_secs(60);
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::system::clock::monotonic;
+    use strobe_broker_base::system::clock::monotonic;
 
     /// Returns the seconds at which a host is reported as alive. Its stay ends at 30 s, and its frames at `last_frame`.
     fn reported_seconds(last_frame: u8) -> Vec<u8> {

@@ -11,12 +11,12 @@
 use super::cluster_link::ClusterLink;
 use super::connections::ConnectionTable;
 use super::stream::{StreamAddress, StreamRole, StreamState};
-use crate::metrics::live_feed::{FeedUpdate, LiveFeed};
-use crate::peers;
-use crate::storage::registry::HostRegistry;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use strobe_broker_base::peers;
+use strobe_broker_base::storage::registry::HostRegistry;
+use strobe_broker_metrics::live_feed::{FeedUpdate, LiveFeed};
 use strobe_wire::frame;
 use strobe_wire::ids::HostId;
 use strobe_wire::link::QuicLink;

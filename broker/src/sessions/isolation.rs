@@ -6,9 +6,9 @@
 //! A failed attempt delays an agent's rows by seconds. So afterwards only one agent at a time is sent, as a *scout*. If
 //! that one stays away, all are sent again. It may only have been slow, so the next scout gets twice the time.
 
-use crate::metrics::ingest::{HostBoot, SessionId};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
+use strobe_broker_metrics::ingest::{HostBoot, SessionId};
 
 /// The attempts of one period of isolation.
 #[derive(Debug, Default)]
@@ -66,7 +66,7 @@ const SCOUT_AFTER: Duration = Duration::from_secs(20);
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::system::clock::monotonic;
+    use strobe_broker_base::system::clock::monotonic;
     use strobe_wire::ids::{BootId, HostId};
 
     #[test]

@@ -3,13 +3,13 @@
 //! The replies are bounded by the batches that the writer's queue admits.
 
 use super::log_sessions::{LogTicket, ReceivedLogBatch};
-use crate::logs::ingest::writer::LogWriteLoop;
-use crate::logs::settings::LogSettings;
-use crate::logs::{LogIngest, LogJob, LogPayload, LogReply};
-use crate::system::threads::{lock, wake};
 use mio::Waker;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
+use strobe_broker_base::system::threads::{lock, wake};
+use strobe_broker_logs::ingest::writer::LogWriteLoop;
+use strobe_broker_logs::settings::LogSettings;
+use strobe_broker_logs::{LogIngest, LogJob, LogPayload, LogReply};
 use strobe_log_store::{LogStoreConfig, LogWriter};
 
 /// The network loop's end of the queues to and from the log writer.

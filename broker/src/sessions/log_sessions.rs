@@ -18,13 +18,13 @@
 
 use super::clocks::WrongClocks;
 use super::stream::StreamAddress;
-use crate::logs::LogReply;
 use crate::sessions::error::SessionError;
 use bytes::Bytes;
 use foldhash::HashMap;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use strobe_broker_logs::LogReply;
 use strobe_wire::ids::HostId;
 use strobe_wire::logs::LogLabel;
 use strobe_wire::message::{ApiResponse, Hello};

@@ -64,11 +64,11 @@ mod server;
 mod stream;
 mod write_pipeline;
 
-pub use crate::cluster::run::ClusterLinkParts;
-pub use crate::hosts::session_counts::{PeerCounts, SessionCounts};
-pub use crate::logs::LogReply;
 pub use log_relay::{AnsweredLogBatch, InlineLogWriter, LogRelay};
 pub use log_sessions::{LogTicket, ReceivedLogBatch};
 pub use server::{IncomingRequest, SessionParts, SessionServer};
 pub use stream::StreamAddress;
+pub use strobe_broker_base::cluster::run::ClusterLinkParts;
+pub use strobe_broker_hosts::session_counts::{PeerCounts, SessionCounts};
+pub use strobe_broker_logs::LogReply;
 pub use write_pipeline::TURNS_MAX;

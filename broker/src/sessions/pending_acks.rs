@@ -15,10 +15,10 @@ use super::agents::AgentSessions;
 use super::connections::ConnectionTable;
 use super::stream::StreamAddress;
 use super::write_pipeline::BootProgress;
-use crate::metrics::ingest::SessionId;
-use crate::settings::durability::{Durability, DurabilityClasses};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use strobe_broker_base::settings::durability::{Durability, DurabilityClasses};
+use strobe_broker_metrics::ingest::SessionId;
 use strobe_journal::JournalPosition;
 use strobe_wire::ids::BootId;
 

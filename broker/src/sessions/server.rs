@@ -27,21 +27,21 @@ use super::pending_acks::PendingAcks;
 use super::schema_cache::SchemaCache;
 use super::stream::{StreamAddress, StreamState};
 use super::write_pipeline::{BootProgress, WritePipeline};
-use crate::cluster::links::PeerLinks;
-use crate::hosts::certificates::{CertificateIssuer, DueRenewal, RenewalAction, seconds};
-use crate::hosts::session_counts::{PeerCounts, SessionCounts};
-use crate::metrics::ingest::Ingest;
-use crate::metrics::live_feed::LiveFeed;
-use crate::metrics::writer::{WindowCheckpoint, WriteCommand, WriteEvent};
 use crate::sessions::error::SessionError;
-use crate::settings::durability::DurabilityClasses;
-use crate::storage::registry::HostRegistry;
-use crate::storage::remote_config::HostQuestion;
-use crate::storage::trust::REVOKED;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Instant;
+use strobe_broker_base::cluster::links::PeerLinks;
+use strobe_broker_base::settings::durability::DurabilityClasses;
+use strobe_broker_base::storage::registry::HostRegistry;
+use strobe_broker_base::storage::remote_config::HostQuestion;
+use strobe_broker_base::storage::trust::REVOKED;
+use strobe_broker_hosts::certificates::{CertificateIssuer, DueRenewal, RenewalAction, seconds};
+use strobe_broker_hosts::session_counts::{PeerCounts, SessionCounts};
+use strobe_broker_metrics::ingest::Ingest;
+use strobe_broker_metrics::live_feed::LiveFeed;
+use strobe_broker_metrics::writer::{WindowCheckpoint, WriteCommand, WriteEvent};
 use strobe_journal::JournalPosition;
 use strobe_promql::CallerHandle;
 use strobe_wire::helper_threads::HelperThreads;
@@ -165,7 +165,7 @@ impl SessionServer {
     /// Tells how long the writer may take to commit.
     pub(crate) fn set_commit_interval(&mut self, commit_ms: u64) {
         let commit_every = std::time::Duration::from_millis(commit_ms);
-        self.pipeline.deferral = crate::metrics::writer::deferral_for(commit_every);
+        self.pipeline.deferral = strobe_broker_metrics::writer::deferral_for(commit_every);
     }
 
     /// Call this before the first turn after the wall clock was set.

@@ -1,11 +1,11 @@
 //! One QUIC stream: what it is used for, what has been read from it, and what waits to be sent on it.
 
-use crate::metrics::ingest::{HostClock, SessionId};
-use crate::metrics::live_feed::{FeedUpdate, Subscription};
-use crate::settings::durability::Durability;
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
+use strobe_broker_base::settings::durability::Durability;
+use strobe_broker_metrics::ingest::{HostClock, SessionId};
+use strobe_broker_metrics::live_feed::{FeedUpdate, Subscription};
 use strobe_promql::CallerHandle;
 use strobe_wire::link::{ConnId, StreamId};
 use strobe_wire::message::{ControlMessage, MessageReader, RequestOrigin, encode, frame_prefix};

@@ -10,13 +10,13 @@
 
 use super::ack_latencies::AckLatencies;
 use super::schema_cache::CheckedSchema;
-use crate::metrics::ingest::{HostBoot, Ingest, SessionId};
-use crate::metrics::live_feed::{FeedUpdate, LiveFeed};
-use crate::metrics::writer::{WindowCheckpoint, WriteBatch, WriteItem};
-use crate::storage::registry::{BootRecord, HostRegistry};
 use foldhash::HashSet;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::{Duration, Instant};
+use strobe_broker_base::storage::registry::{BootRecord, HostRegistry};
+use strobe_broker_metrics::ingest::{HostBoot, Ingest, SessionId};
+use strobe_broker_metrics::live_feed::{FeedUpdate, LiveFeed};
+use strobe_broker_metrics::writer::{WindowCheckpoint, WriteBatch, WriteItem};
 use strobe_wire::ids::{BootId, HostId, SchemaId};
 
 #[derive(Debug)]
@@ -388,10 +388,10 @@ const RARE_COMMITS_PER_CHECKPOINT: u32 = 20;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::durability::Durability;
-    use crate::system::clock::monotonic;
     use bytes::Bytes;
     use std::sync::Arc;
+    use strobe_broker_base::settings::durability::Durability;
+    use strobe_broker_base::system::clock::monotonic;
     use strobe_test_support::TestDir;
     use strobe_wire::schema::Schema;
 

@@ -6,8 +6,8 @@ use crate::peer::{Peer, enrol, hello, row, schema, wall_ms};
 use crate::session::series_of_x;
 use std::ops::RangeInclusive;
 use std::time::Duration;
+use strobe_broker::Broker;
 use strobe_broker::config::KEYS;
-use strobe_broker::{Broker, BrokerConfig};
 use strobe_test_support::{TestDir, WAIT_LIMIT};
 use strobe_wire::ids::HostId;
 use strobe_wire::message::{ControlMessage, encode, frame_prefix};
@@ -19,7 +19,7 @@ fn start(dir: &TestDir) -> Broker {
     let path = dir.to_str().unwrap();
     let args = ["--dir", path, "--broker-listen", "127.0.0.1:0", "--ingest-threads", "4"];
     let settings = Settings::from_sources(KEYS, None, &|_| None, &args.map(str::to_owned)).unwrap();
-    Broker::start(BrokerConfig::of(&settings, None, false).unwrap()).unwrap()
+    Broker::start(strobe_broker::config::parse(&settings, None, false).unwrap()).unwrap()
 }
 
 fn connect(broker: &Broker) -> Vec<(HostId, Peer)> {

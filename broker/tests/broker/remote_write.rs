@@ -4,9 +4,9 @@
 
 use crate::peer::wall_ms;
 use crate::session::series_of_x;
+use strobe_broker::Broker;
 use strobe_broker::config::KEYS;
 use strobe_broker::remote_write::{RefusalReason, encode};
-use strobe_broker::{Broker, BrokerConfig};
 use strobe_store::RemoteSeries;
 use strobe_test_support::TestDir;
 use strobe_wire::message::ApiRequest;
@@ -19,7 +19,7 @@ const USUAL_HEADERS: [&str; 2] = ["application/x-protobuf", "snappy"];
 fn start(dir: &TestDir) -> Broker {
     let args = ["--dir", dir.to_str().unwrap(), "--broker-listen", "127.0.0.1:0"];
     let settings = Settings::from_sources(KEYS, None, &|_| None, &args.map(str::to_owned)).unwrap();
-    Broker::start(BrokerConfig::of(&settings, None, false).unwrap()).unwrap()
+    Broker::start(strobe_broker::config::parse(&settings, None, false).unwrap()).unwrap()
 }
 
 fn write(broker: &Broker, body: &[u8], [content_type, encoding]: [&str; 2]) -> (u16, String) {

@@ -7,7 +7,7 @@ use crate::peer::{Peer, enrol, hello, row, wall_ms};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use strobe_broker::config::KEYS;
-use strobe_broker::{Broker, BrokerConfig, FeedUpdate, control};
+use strobe_broker::{Broker, FeedUpdate, control};
 use strobe_store::{LabelMatcher, MatchOp, ScanBuffers, ScanLimits, TimeRange};
 use strobe_test_support::WAIT_LIMIT;
 use strobe_wire::ids::HostId;
@@ -29,7 +29,7 @@ fn start(dir: &Path) -> Broker {
     let args = ["--dir", dir.to_str().unwrap(), "--broker-listen", "127.0.0.1:0"];
     let args: Vec<String> = args.iter().map(|a| (*a).to_owned()).collect();
     let settings = Settings::from_sources(KEYS, None, &|_| None, &args).unwrap();
-    Broker::start(BrokerConfig::of(&settings, None, false).unwrap()).unwrap()
+    Broker::start(strobe_broker::config::parse(&settings, None, false).unwrap()).unwrap()
 }
 
 /// Times of series `x`, as a query sees them.

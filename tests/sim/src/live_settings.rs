@@ -29,7 +29,7 @@ impl SimSettings {
         let settings = ["--dir".to_owned(), "/nowhere".to_owned()];
         let settings =
             Settings::from_sources(KEYS, None, &|_| None, &settings).expect("good settings");
-        let config = BrokerConfig::of(&settings, None, false).expect("good settings");
+        let config = strobe_broker::config::parse(&settings, None, false).expect("good settings");
 
         let live = LiveSettings::new(&config);
         let mut applier = SettingsApplier::new(&config, store, &live);

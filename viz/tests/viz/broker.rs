@@ -22,7 +22,7 @@ fn broker(folder: &TestDir, more: &[&str]) -> Broker {
     let args: Vec<String> = args.into_iter().map(str::to_owned).collect();
     let settings =
         Settings::from_sources(strobe_broker::config::KEYS, None, &|_| None, &args).unwrap();
-    Broker::start(strobe_broker::BrokerConfig::of(&settings, None, false).unwrap()).unwrap()
+    Broker::start(strobe_broker::config::parse(&settings, None, false).unwrap()).unwrap()
 }
 
 fn viz(folder: &TestDir, backend: BrokerBackend) -> VizServer {

@@ -175,7 +175,7 @@ for (const [name, host] of Object.entries(HOSTS))
   });
 
 test("the pages and the broker have the same filters of devices", () => {
-  const rust = readFileSync(new URL("../../../broker/src/hosts/devices.rs", import.meta.url), "utf8");
+  const rust = readFileSync(new URL("../../../broker/hosts/src/devices.rs", import.meta.url), "utf8");
   const found = rust.replaceAll(/\\\n\s*/g, "").matchAll(/is_negated: (true|false),\s+"(.*)"/g);
   const { LINKS, DISKS, FILESYSTEMS_SHOWN } = quantities;
   assert.deepEqual(

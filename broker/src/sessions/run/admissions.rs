@@ -1,13 +1,13 @@
 //! The threads that decide on admissions. They end with the network loop.
 
-use crate::hosts::HostServices;
-use crate::hosts::admission::AdmissionRound;
-use crate::parts::BrokerParts;
 use crate::sessions::admissions::AdmissionQueues;
-use crate::system::error::BrokerError;
-use crate::system::threads::wake;
 use std::sync::Arc;
 use std::sync::mpsc::sync_channel;
+use strobe_broker_base::parts::BrokerParts;
+use strobe_broker_base::system::error::BrokerError;
+use strobe_broker_base::system::threads::wake;
+use strobe_broker_hosts::HostServices;
+use strobe_broker_hosts::admission::AdmissionRound;
 
 pub(crate) fn start(
     parts: &BrokerParts,

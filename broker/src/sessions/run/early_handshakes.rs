@@ -4,9 +4,9 @@
 //! their connection is gone, and would then dial at ever longer intervals.
 
 use super::pacing::TURN_EVERY;
-use crate::system::clock::{monotonic, sleep_until, wall_s};
-use crate::system::error::BrokerError;
-use crate::system::threads::StopFlag;
+use strobe_broker_base::system::clock::{monotonic, sleep_until, wall_s};
+use strobe_broker_base::system::error::BrokerError;
+use strobe_broker_base::system::threads::StopFlag;
 use strobe_wire::link::{LinkSocket, QuicLink, SocketProgress};
 
 /// Runs `work`, and meanwhile lets clients connect. The link reports them only afterwards.

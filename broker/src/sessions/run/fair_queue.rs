@@ -3,9 +3,9 @@
 //! The requester with the fewest running requests goes first. A pool's last idle thread is only for one who has none.
 //! A full queue refuses the new request.
 
-use crate::system::threads::lock;
 use std::collections::VecDeque;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use strobe_broker_base::system::threads::lock;
 
 /// The submitting end. Dropping it ends the threads.
 pub(super) struct FairSender<T>(Arc<FairQueue<T>>);

@@ -2,27 +2,29 @@
 
 use super::pacing::{FinishedTurn, NextTurn, TurnPacer, TurnUrgency};
 use super::requests::{QueuedResponse, RequestPools};
-use crate::cluster::run::{PlaneMessage, PlaneReceivers};
-use crate::cluster::{MAIL_MAX, PlaneEvent};
-use crate::hosts::session_counts::SessionCounts;
-use crate::logs::stream_owners::StreamOwners;
-use crate::metrics::run::writer::WriterReports;
-use crate::metrics::write_service::WriteService;
-use crate::metrics::writer::{WriteCommand, WriterInput};
-use crate::operations::health_service::HealthService;
-use crate::operations::settings_applier::SettingsApplier;
-use crate::peers::{LETTERS_MAX, LOG_QUERY_PATH, PATH, PeerClient, PeerRequest};
 use crate::sessions::{AnsweredLogBatch, IncomingRequest, LogRelay, SessionServer};
-use crate::storage::copy_gate::CopyGate;
-use crate::system::clock::{CLOCK_STEP_MS_MIN, monotonic, sleep_until, wall_ms, wall_s};
-use crate::system::error::BrokerError;
-use crate::system::threads::{StopFlag, lock};
 use mio::{Events, Interest, Poll, Token, Waker};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender};
 use std::time::{Duration, Instant};
+use strobe_broker_base::cluster::run::{PlaneMessage, PlaneReceivers};
+use strobe_broker_base::cluster::{MAIL_MAX, PlaneEvent};
+use strobe_broker_base::peers::{LETTERS_MAX, LOG_QUERY_PATH, PATH, PeerClient, PeerRequest};
+use strobe_broker_base::storage::copy_gate::CopyGate;
+use strobe_broker_base::system::clock::{
+    CLOCK_STEP_MS_MIN, monotonic, sleep_until, wall_ms, wall_s,
+};
+use strobe_broker_base::system::error::BrokerError;
+use strobe_broker_base::system::threads::{StopFlag, lock};
+use strobe_broker_hosts::session_counts::SessionCounts;
+use strobe_broker_logs::stream_owners::StreamOwners;
+use strobe_broker_metrics::run::writer::WriterReports;
+use strobe_broker_metrics::write_service::WriteService;
+use strobe_broker_metrics::writer::{WriteCommand, WriterInput};
+use strobe_broker_operations::health_service::HealthService;
+use strobe_broker_operations::settings_applier::SettingsApplier;
 use strobe_store::Store;
 use strobe_store::redis::{ConfirmedPosition, ShardEpochs};
 use strobe_wire::helper_threads::HelperThreads;

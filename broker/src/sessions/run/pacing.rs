@@ -100,7 +100,7 @@ const POLL_LATENESS: Duration = Duration::from_micros(1200);
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::system::clock::monotonic;
+    use strobe_broker_base::system::clock::monotonic;
 
     const MS: Duration = Duration::from_millis(1);
 

@@ -3,33 +3,35 @@
 //! An HTTP server in the same process needs none of them: it calls [`crate::Broker::answer_http`] on its own threads.
 
 use super::fair_queue::FairSender;
-use crate::access::fair_share::share_of;
-use crate::access::routes::sign_in::is_sign_in_path;
 use crate::api::control;
 use crate::api::dashboard::{self, GRANT_PATH};
 use crate::api::dispatch::{answer_broker, answer_http, answer_owner};
 use crate::api::services::Services;
-use crate::copies::{COPY_PATH, MARKS_PATH, ROOM_PATH, SHORTFALL_PATH};
-use crate::forwarding::WINDOW_PATH;
-use crate::http::log_paths::LogRequestKind;
-use crate::http::query_paths::is_sample_query;
-use crate::http::requester::Requester;
-use crate::http::response;
-use crate::logs::stream_owners::{PEER_PUSH_KEYS_PATH, PEER_PUSH_PATH};
-use crate::metrics::point_claims::{PEER_POINTS_PATH, PEER_STARTS_PATH};
-use crate::metrics::routes::write::is_sample_push;
-use crate::metrics::series_owners::{PEER_DELTAS_PATH, PEER_EVENTS_PATH, PEER_WRITE_PATH};
-use crate::parts::BrokerParts;
-use crate::peers::{COPY_LOG_QUERY_PATH, FORWARD_PATH, LOG_QUERY_PATH, LOG_TAIL_PATH, PING_PATH};
-use crate::scraping::TARGET_IDS_PATH;
 use crate::sessions::{IncomingRequest, SessionServer, StreamAddress};
-use crate::system::error::BrokerError;
-use crate::system::threads::{StopFlag, spawn, wake};
 use std::cell::Cell;
 use std::os::unix::net::UnixListener;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
+use strobe_broker_access::fair_share::share_of;
+use strobe_broker_access::routes::sign_in::is_sign_in_path;
+use strobe_broker_base::http::log_paths::LogRequestKind;
+use strobe_broker_base::http::query_paths::is_sample_query;
+use strobe_broker_base::http::requester::Requester;
+use strobe_broker_base::http::response;
+use strobe_broker_base::parts::BrokerParts;
+use strobe_broker_base::peers::{
+    COPY_LOG_QUERY_PATH, FORWARD_PATH, LOG_QUERY_PATH, LOG_TAIL_PATH, PING_PATH,
+};
+use strobe_broker_base::system::error::BrokerError;
+use strobe_broker_base::system::threads::{StopFlag, spawn, wake};
+use strobe_broker_copies::{COPY_PATH, MARKS_PATH, ROOM_PATH, SHORTFALL_PATH};
+use strobe_broker_forwarding::WINDOW_PATH;
+use strobe_broker_logs::stream_owners::{PEER_PUSH_KEYS_PATH, PEER_PUSH_PATH};
+use strobe_broker_metrics::point_claims::{PEER_POINTS_PATH, PEER_STARTS_PATH};
+use strobe_broker_metrics::routes::write::is_sample_push;
+use strobe_broker_metrics::series_owners::{PEER_DELTAS_PATH, PEER_EVENTS_PATH, PEER_WRITE_PATH};
+use strobe_broker_scraping::TARGET_IDS_PATH;
 use strobe_wire::message::HttpAnswer;
 
 /// The network loop's ends of the queues to and from the thread pools. Dropping it ends the threads.

@@ -1,15 +1,15 @@
 //! Dispatches to and from the thread that decides on admissions.
 
 use super::SessionServer;
-use crate::cluster::released_join;
-use crate::hosts::admission::{AdmissionOrder, AdmissionRequest, is_live};
-use crate::http::error::ServiceError;
 use crate::sessions::admissions::AdmissionQueues;
 use crate::sessions::error::SessionError;
 use crate::sessions::stream::StreamAddress;
-use crate::storage::registry::instance_of;
-use crate::system::threads::lock;
 use std::time::Instant;
+use strobe_broker_base::cluster::released_join;
+use strobe_broker_base::http::error::ServiceError;
+use strobe_broker_base::storage::registry::instance_of;
+use strobe_broker_base::system::threads::lock;
+use strobe_broker_hosts::admission::{AdmissionOrder, AdmissionRequest, is_live};
 use strobe_wire::ids::HostId;
 use strobe_wire::message::{ControlMessage, Hello};
 

@@ -2,8 +2,6 @@
 //! that belong to one of them.
 
 use super::SessionServer;
-use crate::cluster::run::ClusterLinkParts;
-use crate::cluster::{PeerMessage, PlaneCommand, PlaneEvent, ShardMap};
 use crate::sessions::cluster_link::ClusterLink;
 use crate::sessions::error::SessionError;
 use crate::sessions::fallback::{
@@ -16,6 +14,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
 use std::time::Instant;
+use strobe_broker_base::cluster::run::ClusterLinkParts;
+use strobe_broker_base::cluster::{PeerMessage, PlaneCommand, PlaneEvent, ShardMap};
 use strobe_wire::ids::HostId;
 use strobe_wire::message::{ApiRequest, ControlMessage, Hello};
 

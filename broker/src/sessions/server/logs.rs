@@ -4,11 +4,11 @@
 //! its shard's owner and a cloned identity.
 
 use super::SessionServer;
-use crate::logs::LogReply;
 use crate::sessions::error::SessionError;
 use crate::sessions::log_sessions::{LogTicket, ReceivedLogBatch, UNANSWERED_MAX};
 use crate::sessions::stream::{StreamAddress, StreamRole};
 use std::time::{Duration, Instant};
+use strobe_broker_logs::LogReply;
 use strobe_wire::link::{DistrustReason, RECV_BYTES, ReceiveProgress};
 use strobe_wire::logs::BATCH_BYTES_MAX;
 use strobe_wire::message::{ApiRequest, ControlMessage, MessageReader, UndecodedMessage};

@@ -8,20 +8,20 @@
 //! An error from a handler closes the connection, and its text is the reason that the other end sees.
 
 use super::{IncomingRequest, SessionServer};
-use crate::cluster::join_request::JoiningBroker;
-use crate::cluster::released_join;
-use crate::cluster::secret::is_reusable;
-use crate::hosts::admission::AdmissionRequest;
-use crate::hosts::certificates::{EnrolmentRequest, seconds};
-use crate::http::response;
-use crate::metrics::ingest::HostClock;
 use crate::sessions::error::SessionError;
 use crate::sessions::fallback::{REPORT_PATH, decode_report};
 use crate::sessions::stream::{StreamAddress, StreamEnd, StreamRole, StreamState};
-use crate::storage::remote_config::RunningConfig;
-use crate::storage::trust::REVOKED;
 use bytes::Bytes;
 use std::time::Instant;
+use strobe_broker_base::cluster::join_request::JoiningBroker;
+use strobe_broker_base::cluster::released_join;
+use strobe_broker_base::cluster::secret::is_reusable;
+use strobe_broker_base::http::response;
+use strobe_broker_base::storage::remote_config::RunningConfig;
+use strobe_broker_base::storage::trust::REVOKED;
+use strobe_broker_hosts::admission::AdmissionRequest;
+use strobe_broker_hosts::certificates::{EnrolmentRequest, seconds};
+use strobe_broker_metrics::ingest::HostClock;
 use strobe_wire::frame::SharedFrame;
 use strobe_wire::ids::HostId;
 use strobe_wire::link::{Alpn, DistrustReason, LinkEvent, ReceiveProgress};

@@ -259,7 +259,7 @@ pub(crate) fn settings(dir: &Path, url: &str, more: &[&str]) -> BrokerConfig {
     let args = ["--dir", dir, "--broker-listen", "127.0.0.1:0", "--store", url];
     let args: Vec<String> = args.iter().chain(more).map(|a| (*a).to_owned()).collect();
     let settings = Settings::from_sources(KEYS, None, &|_| None, &args).unwrap();
-    BrokerConfig::of(&settings, None, false).unwrap()
+    strobe_broker::config::parse(&settings, None, false).unwrap()
 }
 
 pub(crate) fn ask(broker: &Broker, path: &str) -> (u16, String) {

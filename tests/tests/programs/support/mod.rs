@@ -190,8 +190,7 @@ impl Cluster {
         let args: Vec<String> = own.iter().chain(args).map(|arg| (*arg).to_owned()).collect();
         let keys = strobe_broker::config::KEYS;
         let settings = Settings::from_sources(keys, None, &|_| None, &args).expect("good settings");
-        let config =
-            strobe_broker::BrokerConfig::of(&settings, None, false).expect("good settings");
+        let config = strobe_broker::config::parse(&settings, None, false).expect("good settings");
         let here = strobe_broker::Broker::start(config).expect("it starts");
         let token = self.join_token(0);
         let join = ["cluster", "join", self.address(0), "--token", &token, "--dir", folder.text()];

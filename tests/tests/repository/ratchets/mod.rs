@@ -1,6 +1,5 @@
 //! How the source reads, in numbers that may only fall. A test that fails lists the places that it counted.
 
-mod broker_layers;
 mod imports;
 
 use imports::ImportGraph;
@@ -168,10 +167,22 @@ const BARE_TUPLES: usize = 13;
 const CIRCLE_FILES_MAX: usize = 3;
 const TUPLE_STARTS: [&str; 6] = [": (", ": &(", "-> (", "Option<(", "Result<(", "Vec<("];
 const ITEM_STARTS: [&str; 6] = ["fn ", "struct ", "enum ", "trait ", "const ", "static "];
-const CRATES: [&str; 22] = [
+const CRATES: [&str; 34] = [
     "agent",
     "agent/kernel",
     "broker",
+    "broker/access",
+    "broker/alerting",
+    "broker/base",
+    "broker/changes",
+    "broker/copies",
+    "broker/dashboards",
+    "broker/forwarding",
+    "broker/hosts",
+    "broker/logs",
+    "broker/metrics",
+    "broker/operations",
+    "broker/scraping",
     "cli",
     "crates/cluster",
     "crates/discovery",

@@ -1,6 +1,6 @@
 // What "file system used", "CPU busy", "available memory" and a host's totals mean, for the charts and the rule form.
 //
-// The broker has the same choice of devices in broker/src/hosts/devices.rs, which explains it.
+// The broker has the same choice of devices in broker/hosts/src/devices.rs, which explains it.
 // test/quantity-pages.mjs checks that the fleet table, the charts and the rules agree.
 
 /** A label and the regular expression that it has to match, or must not. */

@@ -1,4 +1,4 @@
-// Recognizes the earlier entry of a reinstalled host, by the rule of broker/src/hosts/installations.rs.
+// Recognizes the earlier entry of a reinstalled host, by the rule of broker/hosts/src/installations.rs.
 
 import type { ListedMachine } from "../../api/generated";
 

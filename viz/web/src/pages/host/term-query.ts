@@ -1,5 +1,5 @@
 // Writes a chart's term as PromQL, for what the broker's history route does not answer: peaks, and hosts that have no
-// agent. It follows broker/src/hosts/routes/history.rs.
+// agent. It follows broker/hosts/src/routes/history.rs.
 
 import { type DeviceChoice, filterMatcher } from "../../api/quantities";
 import type { Term } from "./terms";
