@@ -4,7 +4,7 @@
 //! send ─► SendAttempt (keys, secrets, deadline) ─► channels/KIND.rs (the message) ─► transport/ (HTTP, SMTP)
 //! ```
 //!
-//! A new kind of channel is an entry in `crates/rules/src/channels/kinds.rs` and a file in `channels/`.
+//! A new kind of channel is an entry in `crates/rules/src/channels/kinds/` and a file in `channels/`.
 
 mod attempt;
 mod channels;

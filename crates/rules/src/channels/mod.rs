@@ -1,6 +1,6 @@
 //! Where notifications go: the sections `global`, `receivers` and `templates` of `alertmanager.yml`.
 //!
-//! Each kind of channel is an entry in `kinds.rs` that lists its keys, their types and their defaults. One
+//! Each kind of channel is an entry in `kinds/` that lists its keys, their types and their defaults. One
 //! reader checks all kinds against these lists. The broker's `notify/` does the sending.
 
 mod set;
@@ -8,7 +8,6 @@ mod set;
 mod config;
 mod kinds;
 mod mail_address;
-mod more_kinds;
 mod schema;
 
 #[cfg(test)]
