@@ -14,7 +14,7 @@ use strobe_broker_metrics::write_service::WriteService;
 use strobe_formats::native_histogram::PART_LABEL;
 use strobe_promql::{CallerHandle, NAME, QueryError, QueryOutput, RawSeries, SeriesLabels};
 use strobe_scrape::sharing::ScraperRoster;
-use strobe_store::RemoteSeries;
+use strobe_store::{LOOKBACK_MS, RemoteSeries};
 use strobe_wire::schema::{Labels, STALE};
 
 /// The search for one target.
@@ -170,7 +170,6 @@ impl SearchAttempt<'_> {
     }
 }
 
-const LOOKBACK_MS: i64 = 300_000;
 const RETRY_MS: i64 = 10_000;
 /// A worker that waits for a failed broker scrapes nothing meanwhile.
 const QUERY_MS_MAX: u64 = 2_000;

@@ -13,7 +13,7 @@ use strobe_broker_metrics::query_service::QueryContext;
 use strobe_formats::native_histogram::PART_LABEL;
 use strobe_promql::{NAME, QueryError, Sample, number, selector};
 use strobe_rules::labels::LabelSet;
-use strobe_store::{PageDepth, ScanBuffers, StoreError, TimeRange};
+use strobe_store::{LOOKBACK_MS, PageDepth, ScanBuffers, StoreError, TimeRange};
 use strobe_wire::message::ApiResponse;
 use strobe_wire::schema::{Labels, STALE};
 
@@ -162,5 +162,4 @@ pub fn quoted_label(value: &str) -> String {
 }
 
 const SERIES_PER_CHECK: u64 = 1024;
-const LOOKBACK_MS: i64 = 300_000;
 const TOO_LARGE: &str = "the response is too large; use narrower selectors";

@@ -14,7 +14,7 @@ use strobe_broker_base::storage::registry::HostRegistry;
 use strobe_broker_base::system::clock::{monotonic, wall_ms, with_deadline};
 use strobe_broker_base::system::error::BrokerError;
 use strobe_broker_metrics::write_service::WriteService;
-use strobe_store::{EndSearch, EndedSeries, SearchedHost, Store, StoreError};
+use strobe_store::{EndSearch, EndedSeries, LOOKBACK_MS, SearchedHost, Store, StoreError};
 use strobe_wire::ids::HostId;
 
 struct SeriesEndLoop {
@@ -78,7 +78,7 @@ impl SeriesEndLoop {
     }
 
     fn schedule_interruptions(&mut self, now: Instant) {
-        let oldest_ms = wall_ms() - LOOKBACK.as_secs().cast_signed() * 1000;
+        let oldest_ms = wall_ms() - LOOKBACK_MS;
         for interruption in self.store.take_interruptions() {
             // Targets of remote-write have an `up` too, and a replay finds old interruptions.
             if interruption.at_ms < oldest_ms || self.registry.instance(interruption.host).is_none()
@@ -167,7 +167,7 @@ const HOSTS_AT_ONCE: usize = 64;
 const FIRST_WAIT: Duration = Duration::from_secs(1);
 const WAIT_MAX: Duration = Duration::from_secs(30);
 /// How far back a query looks for a series' last sample.
-pub(super) const LOOKBACK: Duration = Duration::from_secs(300);
+pub(super) const LOOKBACK: Duration = Duration::from_millis(LOOKBACK_MS.unsigned_abs());
 /// At most about 100 MB.
 const MARKERS_MAX: usize = 50_000;
 /// The time between two seals.

@@ -13,7 +13,7 @@ use strobe_promql::{
     Deadline, QueryEngine, QueryLimits, QueryOutput, RawSeries, prettify, query_selections,
     regroup_histograms, regroup_histograms_in_order,
 };
-use strobe_store::TimeRange;
+use strobe_store::{LOOKBACK_MS, TimeRange};
 use strobe_wire::message::ApiResponse;
 
 pub(crate) const INSTANT_PARAMS: &[RouteParam] = &[
@@ -81,7 +81,7 @@ fn warn_of_mixed_series(
     let periods = call.query.mixed_series.map(MixedSeries::periods);
     let Some(periods) = periods.filter(|periods| !periods.is_empty()) else { return Ok(()) };
 
-    let lookback_ms = lookback_ms(&call.form)?.unwrap_or(LOOKBACK_MS_USUAL);
+    let lookback_ms = lookback_ms(&call.form)?.unwrap_or(LOOKBACK_MS);
     let selections = query_selections(call.form.required("query")?, steps, step_ms, lookback_ms)?;
     for warning in periods.warnings(&selections, call.query)? {
         call.query.engine.store().note(warning);
@@ -181,7 +181,6 @@ fn lookback_ms(form: &FormParams) -> Result<Option<i64>, ApiError> {
     Ok(asked_ms.filter(|ms| *ms > 0).map(|ms| ms.min(LOOKBACK_MS_MAX)))
 }
 
-const LOOKBACK_MS_USUAL: i64 = 5 * 60_000;
 /// A century. It keeps sums of times far from overflowing.
 const LOOKBACK_MS_MAX: i64 = 36_500 * 86_400_000;
 const LOOKBACK: RouteParam = RouteParam::text(

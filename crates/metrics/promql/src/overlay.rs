@@ -4,11 +4,10 @@
 //! broker what has to be known even while its disk takes nothing. Peers are not asked for such a metric.
 
 use crate::error::QueryError;
-use crate::reduce::LOOKBACK_MS;
 use crate::value::{NAME, Sample, SeriesLabels};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
-use strobe_store::{CompiledMatcher, LabelMatcher, MatchOp, TimeRange};
+use strobe_store::{CompiledMatcher, LOOKBACK_MS, LabelMatcher, MatchOp, TimeRange};
 
 /// Series in memory, by metric name. Clones share them.
 #[derive(Clone, Debug, Default)]

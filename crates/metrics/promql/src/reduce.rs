@@ -10,7 +10,7 @@ use crate::step_values::StepValues;
 use crate::value::{ABSENT, is_absent, seconds};
 use crate::windows::{LeafTiming, SampleWindow, SeriesWindows, WindowBounds};
 use std::ops::Range;
-use strobe_store::TimeRange;
+use strobe_store::{LOOKBACK_MS, TimeRange};
 
 /// When and how a leaf of the expression, a selector or a subquery, looks at its samples.
 #[derive(Debug)]
@@ -189,9 +189,6 @@ pub(crate) fn without_stale(times: &[i64], values: &[f64]) -> CleanColumn {
     let (times, values) = samples.filter(|(_, value)| !is_absent(*value)).unzip();
     CleanColumn { times, values }
 }
-
-/// How far an instant selector looks back.
-pub(crate) const LOOKBACK_MS: i64 = 5 * 60 * 1000;
 
 #[cfg(test)]
 mod tests {

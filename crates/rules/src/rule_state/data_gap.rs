@@ -51,7 +51,7 @@ impl DataGap {
 }
 
 /// A query's look-back. After it, no sample from before an outage is taken for a current one.
-pub(super) const SETTLE_MS: i64 = 300_000;
+pub(super) const SETTLE_MS: i64 = strobe_store::LOOKBACK_MS;
 /// By then a failed broker's copy answers, or its senders have moved to the others.
 pub(super) const FAILOVER_MS: i64 = 30_000;
 /// A window of days is trusted before all of it lies behind an outage.

@@ -379,7 +379,7 @@ const INTERRUPTED_ALERTS: &str = "(last_over_time(timestamp(ALERTS_FOR_STATE)[1h
     == last_over_time((timestamp(ALERTS_FOR_STATE) <= time() - 240)[1h:1m])) \
     - last_over_time(ALERTS_FOR_STATE[1h])";
 /// An outage up to this long counts towards `for` and `keep_firing_for`. It is a query's look-back, as for `ALERTS_FOR_STATE`.
-const COUNTED_OUTAGE_MS: i64 = 300_000;
+const COUNTED_OUTAGE_MS: i64 = strobe_store::LOOKBACK_MS;
 /// Prometheus' outage tolerance.
 const OUTAGE_TOLERANCE_MS: i64 = 3_600_000;
 /// Prometheus' grace period: the least that remains of `for` after an outage.

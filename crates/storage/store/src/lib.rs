@@ -108,6 +108,7 @@ pub use wal::follower::{FollowedChunk, FollowedSample, WalFollower};
 pub use wal::report::{DurableFrames, RecoveryReport};
 pub use write::name_sizes::{schema_bytes, staged_series_bytes};
 pub use write::samples::{HostSample, RemoteSeries};
+pub use write::stale_markers::LOOKBACK_MS;
 pub use write::writer::StoreWriter;
 
 #[cfg(test)]

@@ -10,14 +10,14 @@ use super::series_list::ListedVector;
 use crate::context::Evaluation;
 use crate::error::QueryError;
 use crate::read_plan::Tier;
-use crate::reduce::{LOOKBACK_MS, LeafReduction, StepReducer};
+use crate::reduce::{LeafReduction, StepReducer};
 use crate::syntax;
 use crate::value::{ABSENT, NAME};
 use crate::version::PromQlVersion;
 use promql_parser::parser::VectorSelector;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use strobe_store::{LabelMatcher, MatchOp};
+use strobe_store::{LOOKBACK_MS, LabelMatcher, MatchOp};
 
 impl StandingRound<'_> {
     /// Computes a leaf of a single step. The series keep their metric name.

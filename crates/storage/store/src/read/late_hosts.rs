@@ -96,7 +96,7 @@ impl Store {
             });
 
             // The range may lie wholly within the gap, so the series are those of the host's last rows.
-            let recent = TimeRange::new(last_ms.saturating_sub_unsigned(LOOKBACK_MS), i64::MAX);
+            let recent = TimeRange::new(last_ms.saturating_sub(LOOKBACK_MS), i64::MAX);
             let has_matches = || {
                 let mut finder =
                     SeriesFinder::new(&self.shared.schemas, matchers, recent, usize::MAX);

@@ -74,7 +74,7 @@ impl Store {
 
     pub(super) fn open_sections(&self, question: &HostQuestion) -> HostSections {
         let mut found = HostSections::default();
-        let since_ms = question.at_ms.saturating_sub_unsigned(LOOKBACK_MS);
+        let since_ms = question.at_ms.saturating_sub(LOOKBACK_MS);
         for section in self.agent_sections(question.host, since_ms) {
             if section.has_ended {
                 continue;

@@ -199,7 +199,7 @@ impl StaleMarking<'_> {
             section.phase = SectionPhase::Ended;
 
             // No query looks back that far, so a marker would change no answer.
-            if LOOKBACK_MS < time_ms.abs_diff(section.span.end_ms) {
+            if LOOKBACK_MS.unsigned_abs() < time_ms.abs_diff(section.span.end_ms) {
                 continue;
             }
 
@@ -214,7 +214,8 @@ impl StaleMarking<'_> {
     fn wake_idle(&mut self, time_ms: i64) {
         let is_near = |idle: &IdleSection| {
             let ended_ms = idle.span.end_ms;
-            idle.phase != SectionPhase::Ended && time_ms.abs_diff(ended_ms) <= LOOKBACK_MS
+            idle.phase != SectionPhase::Ended
+                && time_ms.abs_diff(ended_ms) <= LOOKBACK_MS.unsigned_abs()
         };
 
         let idle = self.state.idle.iter();
@@ -305,7 +306,7 @@ fn first_word(section: &str) -> &str {
 /// See [`BootId::begun`].
 const BOOT_RANDOM_BITS: u32 = 80;
 /// How far back a query looks for a series' last sample.
-pub(crate) const LOOKBACK_MS: u64 = 300_000;
+pub const LOOKBACK_MS: i64 = 300_000;
 
 #[cfg(test)]
 mod tests {
