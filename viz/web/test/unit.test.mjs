@@ -499,7 +499,7 @@ test("sparklines start from history and continue with live values", () => {
   const store = new FleetStore(() => false);
   store.receive({ type: "fleet", now_ms: 10_000, hosts: [liveHost("a", { cpu: 0.75, rx: 1, tx: 2 })] });
   const terms = [{ a: [1, 2] }, { a: [4, 4] }, { a: [10, null] }, { a: [5, 5] }];
-  store.receive({ type: "snapshot", answer: { data: { count: 2, terms } } });
+  store.receive({ type: "snapshot", answer: { data: { step: 5000, count: 2, terms } } });
   store.receive({ type: "fleet_delta", now_ms: 15_000, hosts: [] });
 
   const { cpu, network } = store.active(NO_INVENTORY)[0].trend.value;
@@ -507,9 +507,18 @@ test("sparklines start from history and continue with live values", () => {
   assert.deepEqual(network.slice(-4), [null, 15, null, 3]);
 });
 
+test("a host with a long interval has a coarser history, which the live stream's does not replace", () => {
+  const store = new FleetStore(() => false);
+  store.receive({ type: "fleet", now_ms: 20_000, hosts: [liveHost("a")] });
+  const terms = [{ a: [1, 2] }, { a: [4, 4] }, {}, {}];
+  store.setSlowHistory(new Set(["a"]), { from: 10_000, step: 10_000, count: 2, terms });
+  store.receive({ type: "snapshot", answer: { data: { from: 0, step: 5000, count: 5, terms: [{}, {}, {}, {}] } } });
+  assert.deepEqual(store.active(NO_INVENTORY)[0].trend.value.cpu.slice(-5), [null, 0.25, 0.25, 0.5, 0.5]);
+});
+
 test("the sparkline of a host that has just fallen silent ends with its last sample", () => {
   const store = new FleetStore(() => false);
-  store.receive({ type: "fleet", now_ms: 20_000, hosts: [liveHost("a", { state: "stale", last_seen_ms: 8000 })] });
+  store.receive({ type: "fleet", now_ms: 20_000, hosts: [liveHost("a", { state: "late", last_seen_ms: 8000 })] });
   const terms = [1, 4, 10, 5].map((value) => ({ a: Array(4).fill(value) }));
   store.receive({ type: "snapshot", answer: { data: { from: 5000, step: 5000, count: 4, terms } } });
   assert.deepEqual(store.active(NO_INVENTORY)[0].trend.value.cpu.slice(-4), [0.25, 0.25, null, null]);

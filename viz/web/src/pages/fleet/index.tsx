@@ -27,7 +27,7 @@ import { FleetStore } from "./store";
 import { FleetTable, type FleetTableHandle } from "./table";
 import { FleetHeading } from "./tabs";
 import { Totals } from "./totals";
-import { useGroups, useLiveFleet } from "./updates";
+import { useGroups, useLiveFleet, useSlowHistory } from "./updates";
 import { CARD_HOSTS_MAX, type FleetView, layoutOf, parseView, viewQuery } from "./view";
 
 const HOSTS_REFRESH_MS = 15_000;
@@ -66,6 +66,7 @@ export default function FleetPage({ query }: PageProps): VNode {
     }),
     [allHosts, isComplete, hardware.data, notAlwaysOn],
   );
+  useSlowHistory(store, inventory);
   const groups = useGroups(store, inventory, view);
   const active = useMemo(() => store.active(inventory), [groups]);
   const isSmall = active.length <= CARD_HOSTS_MAX;

@@ -35,7 +35,7 @@ export interface Inventory {
 }
 
 const TREND_POINTS = 60;
-const TREND_STEP_MS = 5000;
+export const TREND_STEP_MS = 5000;
 const REORDER_MS = 5000;
 
 const rateByHost = (metric: string): ChartTerm => ({ metric, how: "rate", agg: "sum", by: "instance" });
@@ -67,6 +67,7 @@ export class FleetStore {
   /** The entries in the order of their names. Null after a host has come, gone or been renamed. */
   private byName: HostEntry[] | null = null;
   private scrapedIds: ReadonlySet<string> = new Set();
+  private slowIds: ReadonlySet<string> = new Set();
   private orderedAtMs = 0;
   private trendAtMs = 0;
 
@@ -80,7 +81,8 @@ export class FleetStore {
   receive(message: LiveMessage): void {
     batch(() => {
       // Without history, the sparklines grow from live values.
-      if (message.type === "snapshot" && message.answer.data) this.applyHistory(message.answer.data);
+      if (message.type === "snapshot" && message.answer.data)
+        this.applyHistory(message.answer.data, (id) => !this.slowIds.has(id));
       if (message.type !== "fleet" && message.type !== "fleet_delta") return;
 
       const wasEmpty = this.entries.size === 0;
@@ -93,6 +95,12 @@ export class FleetStore {
       if (message.type === "fleet" || wasEmpty || hasElapsed(this.orderedAtMs, message.now_ms, REORDER_MS))
         this.reorder();
     });
+  }
+
+  /** Sets the past of the hosts that sample too seldom for the subscription's history. */
+  setSlowHistory(ids: ReadonlySet<string>, history: ChartHistory): void {
+    this.slowIds = ids;
+    this.applyHistory(history, (id) => ids.has(id));
   }
 
   /** Sets the hosts that have no agent, of which the live stream knows nothing. */
@@ -185,15 +193,17 @@ export class FleetStore {
     }
   }
 
-  private applyHistory({ from, step, count, terms }: ChartHistory): void {
+  private applyHistory({ from, step, count, terms }: ChartHistory, isWanted: (id: string) => boolean): void {
     this.trendVersion.value += 1;
     for (const { host, samples } of this.entries.values()) {
+      const { id, instance, state, last_seen_ms } = host.peek();
+      if (!isWanted(id)) continue;
+
       // The broker ends a line only at a gap, and a host that has just fallen silent has none yet.
-      const { instance, state, last_seen_ms } = host.peek();
       const end = state === "fresh" || !last_seen_ms ? count : Math.max(0, Math.ceil((last_seen_ms - from) / step) + 1);
       const [busy, total, received, sent] = terms.map((term) => term[instance]?.slice(0, end));
       for (let i = 0; i < TREND_POINTS; i += 1) {
-        const at = count - TREND_POINTS + i;
+        const at = count - Math.ceil(((TREND_POINTS - i) * TREND_STEP_MS) / step);
         samples[i] = (busy?.[at] ?? Number.NaN) / (total?.[at] || 1);
         samples[TREND_POINTS + i] = (received?.[at] ?? Number.NaN) + (sent?.[at] ?? 0);
       }

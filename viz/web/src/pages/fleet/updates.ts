@@ -5,13 +5,17 @@
 
 import { untracked } from "@preact/signals";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { postJson } from "../../api/client";
 import { live } from "../../api/live";
+import { useQuery } from "../../api/query";
 import type { LiveMessage } from "../../api/types/live";
 import { type HostGroup, selectGroups } from "./selection";
-import { FLEET_SUBSCRIPTION, type FleetStore, type Inventory } from "./store";
+import { FLEET_SUBSCRIPTION, type FleetStore, type Inventory, TREND_STEP_MS } from "./store";
 import type { FleetView } from "./view";
 
 const SMALL_FLEET_MAX = 2000;
+/** As in the live stream. The history of more hosts would be megabytes. */
+const HISTORY_HOSTS_MAX = 500;
 /** Long enough for a frame to be drawn in between. */
 const PAUSE_MS = 120;
 
@@ -32,6 +36,21 @@ export function useLiveFleet(store: FleetStore): void {
       else apply();
     });
   }, []);
+}
+
+/** A rate needs 2 samples, so hosts with a long interval get a history with a longer step. */
+export function useSlowHistory(store: FleetStore, { hosts }: Inventory): void {
+  const all = hosts && hosts.size <= HISTORY_HOSTS_MAX ? [...hosts] : [];
+  const slow = all.filter(([, { interval_ms }]) => (interval_ms ?? 0) > TREND_STEP_MS);
+  const stepMs = Math.max(0, ...slow.map(([, { interval_ms }]) => interval_ms!));
+
+  const load = async (signal: AbortSignal) => {
+    const history = FLEET_SUBSCRIPTION.history!;
+    const pixels = Math.floor((history.pixels * TREND_STEP_MS) / stepMs);
+    const { data } = await postJson("/api/strobe/v1/history", { ...history, pixels }, signal);
+    store.setSlowHistory(new Set(slow.map(([id]) => id)), data);
+  };
+  useQuery(load, [stepMs, slow.length], { isEnabled: slow.length > 0 && store.size > 0 });
 }
 
 export function useGroups(store: FleetStore, inventory: Inventory, view: FleetView): HostGroup[] {
