@@ -19,7 +19,6 @@ pub mod jwt;
 pub mod keys;
 mod local_links;
 pub mod oidc;
-pub mod operator_command;
 mod password;
 pub mod refused_senders;
 pub mod routes;

@@ -6,7 +6,6 @@ use super::audit_service::AuditService;
 use super::auth_service::AuthService;
 use super::oidc::service::SignOnService;
 use super::oidc::settings::OidcSettings;
-use super::operator_command::OperatorCommand;
 use super::session_report_service::SessionReportService;
 use super::settings::AuthSettings;
 use super::sign_in_service::SignInService;
@@ -14,6 +13,7 @@ use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
 use strobe_broker_base::parts::BrokerParts;
 use strobe_broker_base::settings::config::audit_bytes_max;
+use strobe_broker_base::settings::operator_command::OperatorCommand;
 use strobe_broker_base::system::threads::WakeSignal;
 
 /// What this feature's routes and threads work with.

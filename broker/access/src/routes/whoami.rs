@@ -2,7 +2,6 @@
 
 use crate::AccessServices;
 use crate::local_links::accepts_links;
-use crate::operator_command::OperatorCommand;
 use schemars::JsonSchema;
 use serde::Serialize;
 use strobe_broker_base::http::body::Json;
@@ -10,6 +9,7 @@ use strobe_broker_base::http::call::ServiceCall;
 use strobe_broker_base::http::error::ServiceError;
 use strobe_broker_base::http::proof::CredentialError;
 use strobe_broker_base::http::route_entry::RouteAccess;
+use strobe_broker_base::settings::operator_command::OperatorCommand;
 
 /// Who sends the request, and what they may do.
 #[derive(Serialize, JsonSchema)]

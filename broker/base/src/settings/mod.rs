@@ -10,6 +10,7 @@ pub mod job_spec;
 pub mod keys;
 pub mod live;
 pub mod on_calendar;
+pub mod operator_command;
 pub mod running;
 pub mod scaling;
 pub mod size_defaults;

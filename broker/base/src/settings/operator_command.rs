@@ -1,9 +1,9 @@
 //! How the `strobe` command is called on this broker's machine, for the commands that pages and messages print.
 
+use super::config::state_dir;
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::path::{Path, PathBuf};
-use strobe_broker_base::settings::config::state_dir;
 
 /// How to call `strobe` on the broker's machine. Both parts are quoted for a shell.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
@@ -18,8 +18,8 @@ pub struct OperatorCommand {
 }
 
 impl OperatorCommand {
-    /// `dir` is the broker's state directory.
-    pub(super) fn find(dir: &Path) -> Self {
+    /// Finds the command for the broker with this state directory.
+    pub fn find(dir: &Path) -> Self {
         let program = program_off_path();
         let program = program.map_or_else(|| PROGRAM.to_owned(), |path| quoted_path(&path));
 
