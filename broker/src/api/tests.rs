@@ -142,7 +142,7 @@ fn history_stands_on_one_grid() {
         r#"{{"host":"{host}","from_ms":{from},"to_ms":{to},"pixels":100,"terms":{terms}}}"#
     ));
     let wanted = format!(
-        r#"{{"status":"success","data":{{"now_ms":{NOW_MS},"from":{from},"step":1000,"count":9,"interval_ms":1000,"terms":[{{"sda":[null,1.5,1.5,1.5,1.5,null,null,null,null]}},{{"":[0,0.75,1.5,1.5,2.25,3,9,9,9]}},{{}}]}}}}"#
+        r#"{{"status":"success","data":{{"now_ms":{NOW_MS},"from":{from},"step":1000,"count":9,"interval_ms":1000,"terms":[{{"sda":[null,1.5,1.5,1.5,null,null,null,null,null]}},{{"":[0,0.75,1.5,1.5,2.25,3,9,9,9]}},{{}}]}}}}"#
     );
     assert_eq!((status, body.as_str()), (200, wanted.as_str()));
 

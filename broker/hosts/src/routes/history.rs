@@ -133,8 +133,8 @@ struct TimeGrid {
 #[derive(Clone, Copy)]
 struct TermWindow {
     length_ms: i64,
-    /// For how much longer than its last sample stands a line would go on.
-    overrun_ms: i64,
+    /// How many points before a gap only repeat samples that no longer stand.
+    overrun_points: usize,
     /// How far beyond the grid the term is evaluated, to find where a line ends.
     beyond_ms: i64,
 }
@@ -271,9 +271,14 @@ impl ChartTerm {
         };
         let overrun_ms = (length_ms - stands_ms - earlier_ms).max(0);
 
+        // It is rounded up to whole steps, unless that would drop the step of the last sample.
+        let steps_max = (length_ms - earlier_ms) / grid.step_ms - 1;
+        let steps = ((overrun_ms + grid.step_ms - 1) / grid.step_ms).min(steps_max);
+        let overrun_points = usize::try_from(steps).unwrap_or(0);
+
         // The newest rows of a fast metric may still be on their way.
         let beyond_ms = if slow_ms > grid.sampled_every_ms { overrun_ms } else { 0 };
-        TermWindow { length_ms, overrun_ms, beyond_ms }
+        TermWindow { length_ms, overrun_points, beyond_ms }
     }
 
     /// Returns the PromQL expression for this term.
@@ -356,7 +361,7 @@ fn write_lines(body: &mut JsonBody, term: &ChartTerm, series: &[RawSeries], grid
         let mut points: Vec<Option<f64>> = moments_until(grid.range.end_ms + window.beyond_ms)
             .map(|at_ms| samples.next_if(|(time, _)| **time == at_ms).map(|(_, value)| *value))
             .collect();
-        drop_overruns(&mut points, usize::try_from(window.overrun_ms / grid.step_ms).unwrap_or(0));
+        drop_overruns(&mut points, window.overrun_points);
 
         body.list(
             points.into_iter().take(moments_until(grid.range.end_ms).count()),

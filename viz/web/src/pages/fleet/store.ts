@@ -100,7 +100,7 @@ export class FleetStore {
   /** Sets the past of the hosts that sample too seldom for the subscription's history. */
   setSlowHistory(ids: ReadonlySet<string>, history: ChartHistory): void {
     this.slowIds = ids;
-    this.applyHistory(history, (id) => ids.has(id));
+    batch(() => this.applyHistory(history, (id) => ids.has(id)));
   }
 
   /** Sets the hosts that have no agent, of which the live stream knows nothing. */
