@@ -1,5 +1,7 @@
 //! The answers of the routes that `strobe` calls. The broker writes these types, and the commands read them.
 
+pub use strobe_broker_operations::finding::ListedFinding;
+
 pub use strobe_broker_access::audit::record::AuditRecord;
 pub use strobe_broker_access::audit::search::ListedAuditEntry;
 pub use strobe_broker_access::audit_service::AuditVerification;
@@ -44,7 +46,6 @@ pub use strobe_broker_logs::routes::delete::LogDeletionReceipt;
 pub use strobe_broker_logs::routes::statistics::{
     LogPattern, LogPatternList, LogTopList, LogTopValue,
 };
-pub use strobe_broker_operations::findings::ListedFinding;
 pub use strobe_broker_operations::routes::config_types::{
     BrokerRollout, HostRollout, ListedVersion, PublishedVersion, RolloutStatus, RunningSetting,
 };

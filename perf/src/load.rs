@@ -18,7 +18,6 @@ use crate::gaps::AckGaps;
 use crate::rows::{self, HostModel, HostValues};
 use bytes::Bytes;
 use hdrhistogram::Histogram;
-use liveness::{DIAL_MAX, SPREAD_MAX};
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -605,3 +604,5 @@ const BACK_OFF_MAX: Duration = Duration::from_secs(8);
 const REASONS_MAX: usize = 8;
 /// Latencies above this are counted as this.
 const ACK_US_MAX: u64 = 10 * 60 * 1_000_000;
+pub(crate) const DIAL_MAX: Duration = Duration::from_secs(2);
+pub(crate) const SPREAD_MAX: Duration = Duration::from_millis(150);

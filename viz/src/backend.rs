@@ -133,14 +133,3 @@ impl UpdateFeed {
 pub(crate) fn get_request(path: &str) -> ApiRequest {
     ApiRequest { method: "GET".into(), path: path.into(), ..ApiRequest::default() }
 }
-
-/// Builds an error response in the JSON format of the API.
-#[must_use]
-pub fn unavailable(status: u16, why: &str) -> ApiResponse {
-    let body = serde_json::json!({ "status": "error", "errorType": "unavailable", "error": why });
-    ApiResponse {
-        status,
-        content_type: "application/json".to_owned(),
-        body: body.to_string().into_bytes(),
-    }
-}

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use strobe_wire::message::{ApiRequest, ApiResponse, HttpAnswer};
 
-use crate::backend::{CallerHandle, FeedUpdate, unavailable};
+use crate::backend::{CallerHandle, FeedUpdate};
 use strobe_wire::message::RequestOrigin;
 
 /// A remote broker as the workers see it: their end of the queues.
@@ -242,6 +242,17 @@ impl BrokerCall {
         } else if let Some(Err(error)) = self.waker.map(|waker| waker.wake()) {
             log::error!("cannot wake the dashboard's event loop: {error}");
         }
+    }
+}
+
+/// Builds an error response in the JSON format of the API.
+#[must_use]
+pub fn unavailable(status: u16, why: &str) -> ApiResponse {
+    let body = serde_json::json!({ "status": "error", "errorType": "unavailable", "error": why });
+    ApiResponse {
+        status,
+        content_type: "application/json".to_owned(),
+        body: body.to_string().into_bytes(),
     }
 }
 

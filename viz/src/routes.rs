@@ -3,6 +3,8 @@
 //! Everything below `/api/`, `/loki/` and `/elasticsearch` is forwarded unseen, so a new route of the broker needs no
 //! change here. The one path that never gets here is the WebSocket `GET /live`, which the event loop serves.
 
+use crate::http_connection::JOB_REPORT_PATH;
+use crate::remote::unavailable;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use serde::Serialize;
@@ -14,7 +16,7 @@ use strobe_wire::message::{ApiRequest, ApiResponse, HttpAnswer, ResponseHeader};
 use strobe_wire::pki;
 
 use crate::assets::{self, Asset};
-use crate::backend::{BrokerBackend, CallerHandle, get_request, unavailable};
+use crate::backend::{BrokerBackend, CallerHandle, get_request};
 use crate::clock::wall_s;
 use crate::counters::VizCounters;
 use crate::http_connection::{AttemptId, HttpMethod, OWN_PAGE, RequestHead};
@@ -311,7 +313,6 @@ fn accepts_gzip(accepted: &str) -> bool {
     })
 }
 
-pub(crate) const JOB_REPORT_PATH: &str = "/api/strobe/v1/ping/";
 const NO_POST: &str = "This path takes no POST. Send remote-write to /api/v1/write, Loki's push to /loki/api/v1/push, \
     OTLP to /v1/metrics and /v1/logs, and Influx lines to /write.\n";
 const NO_PUSHGATEWAY: &str = "Strobe is not a Pushgateway. Keep yours, and scrape it with honor_labels: true. \

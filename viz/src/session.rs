@@ -25,10 +25,10 @@ use strobe_wire::message::{
 };
 use strobe_wire::pki::{self, TlsIdentity};
 
-use crate::backend::{FeedUpdate, unavailable};
+use crate::backend::FeedUpdate;
 use crate::brokers::{BrokerRotation, MembersPoll};
 use crate::port_probe::{PortProbe, REFUSED};
-use crate::remote::{BrokerCall, RemoteEnd};
+use crate::remote::{BrokerCall, RemoteEnd, unavailable};
 
 /// The connection to a broker, and a second one while the certificate is being replaced.
 pub(crate) struct BrokerSession<'a> {

@@ -2,7 +2,7 @@
 
 use strobe_promql::LabelScope;
 use strobe_rules::labels::LabelSet;
-use strobe_rules::log_rules::{HOST_LABELS, STATISTIC_LABELS};
+use strobe_rules::labels::{HOST_LABELS, STATISTIC_LABELS};
 
 /// Whether an alert with these labels is in the scope.
 pub(super) fn is_in(scope: &LabelScope, labels: &LabelSet) -> bool {

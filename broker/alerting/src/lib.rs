@@ -42,6 +42,7 @@ pub mod view;
 mod visibility;
 
 pub use routes::table::routes;
+pub use run::rule_objects::RuleObjectReader;
 pub use run::start;
 pub use services::AlertingServices;
 

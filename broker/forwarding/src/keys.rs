@@ -17,7 +17,7 @@ pub fn read_config(settings: &Settings) -> Result<AggregatorConfig, BrokerError>
 /// Returns whether a YAML file has a section of the aggregator's.
 #[must_use]
 pub fn is_aggregator_config(path: &Path) -> bool {
-    let root = read(path).and_then(|bytes| strobe_rules::yaml::parse("", &bytes));
+    let root = read(path).and_then(|bytes| strobe_config::yaml::parse("", &bytes));
     root.is_ok_and(|root| SECTIONS.iter().any(|key| root.field(key).is_some()))
 }
 

@@ -20,7 +20,7 @@ use strobe_aggregator::config::PluginConfig;
 use strobe_broker_base::system::clock::{monotonic, sleep_until, wall_ms};
 use strobe_broker_base::system::line_buffer::LineBuffer;
 use strobe_broker_base::system::threads::{StopFlag, lock, spawn};
-use strobe_broker_metrics::series_intake::WriteOrigin;
+use strobe_broker_metrics::write_origin::WriteOrigin;
 use strobe_formats::line_metrics::influx::{self, InfluxPolicy};
 use strobe_formats::line_metrics::influx_writer::VALUE_FIELD;
 use strobe_formats::remote_write::WrittenLabel;

@@ -13,7 +13,7 @@ use strobe_broker_metrics::MetricServices;
 use strobe_broker_metrics::query_service::QueryService;
 use strobe_broker_metrics::write_service::WriteService;
 use strobe_broker_scraping::ScrapeService;
-use strobe_rules::labels::LabelSet;
+use strobe_config::labels::LabelSet;
 
 /// What the threads and routes of outputs and aggregation share.
 #[derive(Debug)]

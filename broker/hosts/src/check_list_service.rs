@@ -1,12 +1,10 @@
 //! Lists the checks of all machines and sites with their latest results.
 
 use super::check_labels::{CheckKey, CheckLabels, checks_of, labels_of_host};
-use super::checks::{JOB, ONLY_REDIRECT};
+use super::checks::{DOWN, JOB, ONLY_REDIRECT, REASON};
 use super::jobs::{JobStates, JobVerdict, UNWATCHED};
 use super::machine_service::{MachineService, parse_checks};
-use super::probes::{
-    CertificateLife, DOWN, EXPIRY, REASON, REFUSED, SITE_EXPIRY, SITE_LIFETIME, STRIKES,
-};
+use super::probes::{CertificateLife, EXPIRY, REFUSED, SITE_EXPIRY, SITE_LIFETIME, STRIKES};
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};

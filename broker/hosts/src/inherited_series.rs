@@ -4,8 +4,9 @@
 //! check may since have been removed, or have got other labels or another reason. This module does no I/O.
 
 use super::check_labels::CheckKey;
+use super::checks::DOWN;
 use super::own_checks::{ORIGIN, ORIGIN_LABEL, OwnChecks};
-use super::probes::{DOWN, STRIKES};
+use super::probes::STRIKES;
 use super::standing_series::{INFO, last_value};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::hash::{BuildHasher, Hash, RandomState};
@@ -187,8 +188,8 @@ fn added_labels(labels: &Labels) -> Labels {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::checks::REASON;
     use crate::checks::labels;
-    use crate::probes::REASON;
     use strobe_broker_base::settings::check_spec::AnyCheck;
     use strobe_cluster::kinds::targets::TargetRecord;
 

@@ -1,7 +1,7 @@
 //! Series whose values hold until they are changed. They are written at each change, and often enough for a query's
 //! look-back.
 
-use super::probes::DOWN;
+use crate::checks::DOWN;
 use std::collections::BTreeMap;
 use strobe_promql::NAME;
 use strobe_store::RemoteSeries;

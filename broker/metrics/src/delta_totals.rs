@@ -3,6 +3,7 @@
 //! Totals are kept in memory only. Each begins with a zero, so after a restart, a change of owner or an idle hour,
 //! queries see a counter's reset and lose no increase. When the table is full, new series are refused.
 
+use super::delta_point::{DeltaPoint, PointId};
 use super::earlier_totals::EarlierTotals;
 use super::remote_write::{RefusalReason, TimeBounds, WriteTally, expanded_bytes_max};
 use super::series_limits::SeriesHash;
@@ -11,9 +12,7 @@ use strobe_formats::native_histogram::{
     HistogramPart, NativeHistogram, PART_LABEL, TimedHistogram,
 };
 use strobe_formats::remote_write::builder::MessageBuilder;
-use strobe_formats::remote_write::{
-    WriteBodyError, WrittenSample, WrittenSeries, put_labels, read_series,
-};
+use strobe_formats::remote_write::{WriteBodyError, WrittenSample, read_series};
 use strobe_promql::LabelScope;
 
 #[derive(Debug)]
@@ -24,24 +23,6 @@ pub(super) struct DeltaTotals {
     swept_ms: i64,
     /// The count of map changes at the last warning about repeated points.
     warned_changes: u64,
-}
-
-/// One delta. A number is treated as a histogram that has only a sum.
-pub(super) struct DeltaPoint<'m> {
-    pub(super) series: WrittenSeries<'m>,
-    is_histogram: bool,
-    value: NativeHistogram,
-    pub(super) id: PointId,
-}
-
-/// Tells a repeated point from that of another sender.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct PointId {
-    pub(super) start_ms: i64,
-    pub(super) end_ms: i64,
-    sum_bits: u64,
-    /// What the decoder has put at its start, for its resource, scope and instrument.
-    mark_bits: u64,
 }
 
 #[derive(Debug)]
@@ -99,26 +80,6 @@ pub(super) fn read_deltas<'m>(
     }
     points.sort_by_key(|point| point.id.end_ms);
     Ok(points)
-}
-
-/// Returns what identifies a total. `labels` are without that of a histogram's part.
-pub(super) fn series_key<'a>(
-    is_histogram: bool,
-    labels: impl Iterator<Item = (&'a str, &'a str)>,
-) -> SeriesHash {
-    let mut encoded = vec![is_histogram.into()];
-    put_labels(&mut encoded, labels);
-    SeriesHash::of_bytes(&encoded)
-}
-
-impl DeltaPoint<'_> {
-    fn label(&self, name: &str) -> Option<&str> {
-        self.series.labels.iter().find(|it| it.name == name).map(|it| it.value)
-    }
-
-    pub(super) fn key(&self) -> SeriesHash {
-        series_key(self.is_histogram, self.series.labels.iter().map(|it| (it.name, it.value)))
-    }
 }
 
 impl DeltaTotals {

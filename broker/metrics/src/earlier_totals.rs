@@ -3,7 +3,7 @@
 //! Two totals of one series must not share any time. Where the samples of a small one lie between those of a large
 //! one, each step up counts as an increase. So a total begins only after the last sample of the one before.
 
-use super::delta_totals::{DeltaPoint, series_key};
+use super::delta_point::{DeltaPoint, series_key};
 use super::series_limits::SeriesHash;
 use super::stored_samples::{LookupReach, StoredSamples};
 use std::collections::{BTreeSet, HashMap};

@@ -7,7 +7,7 @@
 pub mod keys;
 
 use super::remote_write::DecodedSeries;
-use super::series_intake::WriteOrigin;
+use super::write_origin::WriteOrigin;
 use super::write_outcome::WriteOutcome;
 use keys::HaSettings;
 use serde::{Deserialize, Serialize};

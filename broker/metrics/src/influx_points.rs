@@ -3,22 +3,26 @@
 //! The points of one series and millisecond get slots in the order of their arrival. So in a cluster, one broker reads
 //! all requests that may have such points.
 
-use super::remote_write::{BODY_BYTES_MAX, expanded_bytes_max};
+use super::remote_write::{BODY_BYTES_MAX, WriteTally, expanded_bytes_max, time_bounds};
 use super::sample_conflicts::{SampleConflict, find_conflicts};
-use super::series_intake::WriteOrigin;
 use super::series_owners::{ForwardedWrite, unpack};
 use super::stored_samples::StoredSamples;
+use super::write_origin::WriteOrigin;
 use super::write_outcome::{WriteOutcome, WriteRefusal};
 use super::write_service::WriteService;
 use serde::{Deserialize, Serialize};
+use std::collections::HashSet;
 use strobe_broker_base::http::error::ServiceError;
 use strobe_broker_base::http::pushed_body::expand_within;
 use strobe_broker_base::http::response::text_with_status;
+use strobe_broker_base::http::tenant::TENANT_LABEL;
+use strobe_broker_base::system::clock::wall_ms;
 use strobe_broker_base::system::request_memory::{REQUEST_MEMORY, RequestMemory};
 use strobe_formats::line_metrics::DecodedLines;
-use strobe_formats::line_metrics::influx::{InfluxPolicy, PointMemory, TextPoint, decode};
+use strobe_formats::line_metrics::TextPoint;
+use strobe_formats::line_metrics::influx::{InfluxPolicy, PointMemory, decode};
 use strobe_formats::remote_write::builder::ExpansionError;
-use strobe_formats::remote_write::{WrittenLabel, decompress};
+use strobe_formats::remote_write::{WrittenLabel, WrittenSample, WrittenSeries, decompress};
 use strobe_wire::message::ApiResponse;
 use strobe_wire::utc::rfc3339;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -84,7 +88,7 @@ impl PointContext {
         let mut lines = self.decode(body, Some(points), memory)?;
 
         let texts = std::mem::take(&mut lines.texts);
-        let samples = match refuse_conflicts(writes, &lines.doubtful.take_all(), origin) {
+        let samples = match refuse_conflicts(writes, &mut lines, origin) {
             failed @ WriteOutcome::Failed(_) => failed,
             conflicts => WriteOutcome::join([writes.route_lines(lines, origin), conflicts]),
         };
@@ -125,10 +129,11 @@ pub(super) fn store_passed(writes: &WriteService, request: &[u8]) -> Option<ApiR
     Some(stored.map_or_else(|refusal| refusal, |stored| stored.samples.typed_response()))
 }
 
-/// InfluxDB would overwrite a stored point. The store cannot, so the sender is told.
+/// InfluxDB would overwrite a stored point. The store cannot, so the new value is taken out of `lines`, and the sender is
+/// told.
 fn refuse_conflicts(
     writes: &WriteService,
-    doubtful: &[Vec<u8>],
+    lines: &mut DecodedLines,
     origin: &WriteOrigin,
 ) -> WriteOutcome {
     let lookup = StoredSamples {
@@ -138,10 +143,12 @@ fn refuse_conflicts(
     };
     let mut samples = 0;
     let mut first = None;
-    for message in doubtful {
+    let mut refused = HashSet::new();
+    for message in &lines.doubtful.take_all() {
         let found = origin.label(message).map_err(ServiceError::invalid).and_then(|message| {
             find_conflicts(lookup, &message, |SampleConflict { series, sent, .. }| {
                 samples += 1;
+                refused.insert(sample_key(series, sent, origin));
                 first.get_or_insert_with(|| {
                     format!("{} at {}", series.describe(), rfc3339(sent.at_ms))
                 });
@@ -151,13 +158,21 @@ fn refuse_conflicts(
             return WriteOutcome::failed(why.message);
         }
     }
-    first.map_or(WriteOutcome::Stored, |first| {
-        let reason =
-            format!("a stored value cannot be overwritten, as of {first} dropped={samples}");
-        WriteOutcome::Refused(WriteRefusal {
-            reasons: vec![reason],
-            samples,
-            has_old_samples: false,
-        })
-    })
+    let Some(first) = first else { return WriteOutcome::Stored };
+
+    // The write itself reports what cannot be read. Each series of these messages has one sample.
+    let mut tally = WriteTally::new(time_bounds(lookup.store, wall_ms()));
+    lines.messages.retain(|series| {
+        let Ok(Some(series)) = series.read(&mut tally) else { return true };
+        !series.samples.iter().any(|sent| refused.contains(&sample_key(&series, *sent, origin)))
+    });
+    let reason = format!("a stored value cannot be overwritten, as of {first} dropped={samples}");
+    WriteOutcome::Refused(WriteRefusal { reasons: vec![reason], samples, has_old_samples: false })
+}
+
+/// Identifies a sample by its series and time, alike before and after it gets its tenant's label.
+fn sample_key(series: &WrittenSeries<'_>, sample: WrittenSample, origin: &WriteOrigin) -> u64 {
+    let own = series.labels.iter().filter(|it| origin.tenant.is_none() || it.name != TENANT_LABEL);
+    own.flat_map(|label| [label.name, label.value])
+        .fold(sample.at_ms.cast_unsigned(), |hash, text| xxh3_64_with_seed(text.as_bytes(), hash))
 }

@@ -4,6 +4,7 @@
 
 pub mod aggregation_windows;
 pub mod deleted_ranges;
+mod delta_point;
 mod delta_totals;
 mod earlier_totals;
 pub mod ha_pairs;
@@ -30,6 +31,7 @@ mod services;
 mod stored_samples;
 mod unnamed_processes;
 pub mod write_error;
+pub mod write_origin;
 mod write_outcome;
 pub mod write_service;
 pub mod writer;

@@ -3,9 +3,9 @@
 //! Such a series has the labels of its streams, so most scopes judge both alike. One that tests a label which the
 //! series drops or adds could pass a series of a hidden stream. Those metrics are then hidden as a whole.
 
+use strobe_config::labels::HOST_LABELS;
+use strobe_config::labels::STATISTIC_LABELS;
 use strobe_promql::LabelScope;
-use strobe_rules::log_rules::HOST_LABELS;
-use strobe_rules::log_rules::STATISTIC_LABELS;
 
 /// Returns the scope for queries about metrics.
 pub(super) fn guarded(scope: &LabelScope) -> LabelScope {

@@ -3,10 +3,10 @@
 //! When the buffer is full, or a commit fails, samples are dropped and counted. The counters are `Relaxed`.
 
 use super::remote_write::time_bounds;
-use super::series_intake::WriteOrigin;
-use super::series_limits::{SeriesHash, SeriesSender};
+use super::series_limits::SeriesHash;
 use super::series_owners::OwnPart;
 use super::write_service::WriteService;
+use crate::write_origin::{SeriesSender, WriteOrigin};
 use crate::writer::WriterInput;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -11,10 +11,9 @@ use super::remote_write::{
     DecodedSeries, RefusalReason, WriteTally, expanded_bytes_max, time_bounds,
 };
 use super::series_limits::{
-    SeriesCounts, SeriesHash, SeriesLimit, SeriesLimiter, SeriesLimits, SeriesRefusal, SeriesSender,
+    SeriesCounts, SeriesHash, SeriesLimit, SeriesLimiter, SeriesLimits, SeriesRefusal,
 };
-use std::borrow::Cow;
-use std::net::IpAddr;
+use super::write_origin::WriteOrigin;
 use std::ops::Range;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
@@ -25,7 +24,7 @@ use strobe_broker_base::system::threads::lock;
 use strobe_formats::remote_write::builder::MessageBuilder;
 use strobe_formats::remote_write::{
     MalformedProtobuf, RawSeries, WriteBodyError, WrittenLabel, WrittenSample, WrittenSeries,
-    histograms, visit_raw_series, with_label,
+    histograms, visit_raw_series,
 };
 use strobe_promql::LabelScope;
 use strobe_store::{RemoteSeries, SampleBatch, Store};
@@ -39,15 +38,6 @@ pub(super) struct SeriesIntake {
     pub(super) store: Store,
     pub(super) limiter: Mutex<SeriesLimiter>,
     refusal_logged_at: Mutex<Option<Instant>>,
-}
-
-/// Who has sent a write.
-pub struct WriteOrigin {
-    pub(super) sender: SeriesSender,
-    pub(super) scope: LabelScope,
-    pub(super) address: Option<IpAddr>,
-    /// The tenant whose label its series are still to get.
-    pub(super) tenant: Option<String>,
 }
 
 /// What is to be stored of a message, and what became of the rest.
@@ -227,30 +217,6 @@ impl SeriesIntake {
 
     pub(super) fn counts(&self) -> SeriesCounts {
         lock(&self.limiter).counts(monotonic())
-    }
-}
-
-impl WriteOrigin {
-    /// Returns the message with the label of the tenant, if there is one.
-    pub(super) fn label<'m>(&self, message: &'m [u8]) -> Result<Cow<'m, [u8]>, WriteBodyError> {
-        match &self.tenant {
-            Some(tenant) => with_label(message, TENANT_LABEL, tenant).map(Cow::Owned),
-            None => Ok(Cow::Borrowed(message)),
-        }
-    }
-
-    /// Returns a sender that is no account, but has the series limits of one.
-    pub fn local(name: String, scope: LabelScope) -> Self {
-        Self { sender: SeriesSender::Account(name), scope, address: None, tenant: None }
-    }
-
-    pub(super) fn rules() -> Self {
-        Self {
-            sender: SeriesSender::Rules,
-            scope: LabelScope::default(),
-            address: None,
-            tenant: None,
-        }
     }
 }
 

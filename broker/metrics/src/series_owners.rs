@@ -11,10 +11,9 @@
 //! So around a failover two stores can have one sample. Queries find that from the samples' times.
 
 use super::remote_write::encode;
-use super::series_intake::WriteOrigin;
-use super::series_limits::SeriesSender;
 use super::write_outcome::WriteOutcome;
 use crate::write_error::WriteError;
+use crate::write_origin::{SeriesSender, WriteOrigin};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::IpAddr;

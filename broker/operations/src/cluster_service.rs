@@ -3,7 +3,8 @@
 //! Each change is first checked against the cluster's report, so that a refusal can say what to do instead. Where a
 //! method returns a `String`, that is a sentence for the operator.
 
-use super::findings::{self, ClusterFinding, FindingSeverity};
+use super::finding::{ClusterFinding, FindingSeverity};
+use super::findings;
 use super::health_service::HealthService;
 use super::vitals::VitalsReport;
 use std::collections::BTreeMap;

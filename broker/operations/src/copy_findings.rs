@@ -1,6 +1,6 @@
 //! The findings about data that has only one copy.
 
-use super::findings::{ClusterFinding, FindingSeverity};
+use crate::finding::{ClusterFinding, FindingSeverity};
 use strobe_broker_copies::status::{CopyStatus, LAG_S_MAX, ONE_COPY_WANTED};
 
 pub(super) fn of_copies(name: &str, status: &CopyStatus, found: &mut Vec<ClusterFinding>) {

@@ -10,6 +10,7 @@
 //! A healthy fleet stores nothing. `code` is a heading of `docs/runbooks.md`. The thread is in `run`.
 
 use super::copy_findings::ONE_COPY;
+use super::finding::FindingSeverity;
 use super::findings;
 use super::vitals::VitalsReport;
 use std::collections::BTreeMap;
@@ -157,9 +158,7 @@ impl BrokerSurvey<'_> {
                 ),
                 (
                     key(ONE_COPY, broker),
-                    found
-                        .iter()
-                        .any(|it| it.code == ONE_COPY && it.kind == findings::FindingSeverity::Bad),
+                    found.iter().any(|it| it.code == ONE_COPY && it.kind == FindingSeverity::Bad),
                 ),
                 (key(findings::ARCHIVE_FAILING, broker), answer.archive_trouble.is_some()),
                 (key(findings::FORWARDING_FAILING, broker), !answer.forwarding_troubles.is_empty()),

@@ -1,62 +1,14 @@
 //! What an operator should look at, each with the place in `docs/runbooks.md` that says what to do.
 
 use super::copy_findings::of_copies;
+use super::finding::{ClusterFinding, FindingSeverity};
 use super::scaling::ScalingProposal;
 use super::vitals::{BrokerVitals, ReportedFault, VitalsReport};
-use schemars::JsonSchema;
-use serde::Serialize;
-use serde_json::{Value, json};
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use strobe_broker_base::cluster::links::broken_links;
 use strobe_broker_base::cluster::{ClusterReport, MemberReport};
 use strobe_cluster::kinds::members::MemberStage;
 use strobe_wire::limits::SHARDS;
-
-/// Something that an operator should look at.
-#[derive(Debug, Serialize, serde::Deserialize, JsonSchema)]
-pub struct ListedFinding {
-    #[schemars(extend("enum" = ["bad", "note"]))]
-    pub kind: Cow<'static, str>,
-    pub code: Cow<'static, str>,
-    pub why: String,
-    /// The section of the manual that says what to do.
-    pub runbook: String,
-}
-
-/// A condition of the cluster that an operator should know about.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct ClusterFinding {
-    /// Whether somebody has to act.
-    pub kind: FindingSeverity,
-    /// Its heading in `docs/runbooks.md`: one of [`CODES`].
-    pub code: &'static str,
-    /// A sentence that explains it to the operator.
-    pub why: String,
-}
-
-/// How bad a finding is.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum FindingSeverity {
-    /// Somebody has to act.
-    Bad,
-    /// It is good to know.
-    Note,
-}
-
-impl ClusterFinding {
-    /// The finding as JSON for programs.
-    #[must_use]
-    pub fn json(&self) -> Value {
-        json!(self.describe())
-    }
-
-    pub(crate) fn describe(&self) -> ListedFinding {
-        let kind = if self.kind == FindingSeverity::Bad { "bad" } else { "note" };
-        let runbook = format!("docs/runbooks.md#{}", self.code);
-        ListedFinding { kind: kind.into(), code: self.code.into(), why: self.why.clone(), runbook }
-    }
-}
 
 /// The codes of all findings. Each has a heading in `docs/runbooks.md`.
 pub const CODES: [&str; 21] = [

@@ -11,6 +11,7 @@ mod config_service;
 mod copy_findings;
 mod deletion_service;
 mod expiry_guard;
+pub mod finding;
 mod finding_series;
 pub mod findings;
 pub mod health_service;

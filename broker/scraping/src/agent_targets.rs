@@ -4,8 +4,8 @@ use super::routes::types::{ListedTarget, TargetState};
 use std::collections::BTreeMap;
 use strobe_broker_base::http::time::whole_ms;
 use strobe_broker_metrics::query_service::QueryContext;
+use strobe_config::labels::LabelSet;
 use strobe_promql::{NAME, QueryError, QueryOutput};
-use strobe_rules::labels::LabelSet;
 
 type SeriesValues = BTreeMap<LabelSet, f64>;
 

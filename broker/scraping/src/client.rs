@@ -18,7 +18,8 @@ use strobe_broker_base::http::client::{
 };
 use strobe_broker_base::system::clock::{monotonic, wall_ms};
 use strobe_broker_base::system::threads::lock;
-use strobe_rules::channels::{ChannelSettings, HttpSettings};
+use strobe_config::http_settings::HttpSettings;
+use strobe_config::keys::ChannelSettings;
 use strobe_wire::secret_source::SecretSource;
 use ureq::http::{Request, Response, StatusCode, Uri};
 use ureq::{Agent, Body};

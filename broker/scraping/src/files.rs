@@ -3,7 +3,7 @@
 use super::client::ConfiguredClient;
 use std::path::Path;
 use strobe_broker_base::system::config_files::{matching_files, read_at_most};
-use strobe_rules::yaml::FileProblem;
+use strobe_config::yaml::FileProblem;
 use strobe_scrape::config::{DiscoveryKind, PrometheusConfig};
 use strobe_scrape::dialect::ScrapeDialect;
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 use strobe_broker_base::http::client::parse_url;
-use strobe_rules::labels::LabelSet;
+use strobe_config::labels::LabelSet;
 use strobe_scrape::config::ScrapeJob;
 use strobe_scrape::kubernetes::monitor::CONFINED_INTERVAL_MS_MIN;
 use strobe_scrape::relabel::unwanted_port;

@@ -12,8 +12,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use strobe_broker_base::system::clock::{elapsed_ms, monotonic, wall_ms};
 use strobe_broker_base::system::threads::lock;
+use strobe_config::labels::LabelSet;
 use strobe_promql::LabelScope;
-use strobe_rules::labels::LabelSet;
 use strobe_scrape::target::TargetError;
 use strobe_wire::secret_url::without_secrets;
 
@@ -123,7 +123,7 @@ impl ScrapeService {
                         SharedMetadata { targets: Vec::new(), metrics: metrics.collect() },
                     )
                 });
-                entry.1.targets.push(planned.target().labels.0.iter().cloned().collect());
+                entry.1.targets.push(planned.target().labels.clone().into());
             }
             let mut row = active_row(planned, status, broker);
             list.pools.entry(row.pool.clone()).or_default().count(&row);
@@ -188,7 +188,7 @@ fn active_row(planned: &PlannedTarget, status: TargetStatus, broker: u64) -> Lis
             _ => TargetState::Down,
         },
         url: without_secrets(&target.url),
-        labels: target.labels.0.iter().cloned().collect(),
+        labels: target.labels.clone().into(),
         error: status.error,
         warning: status.warning,
         scraped_ms: status.scraped_ms,

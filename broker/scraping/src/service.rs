@@ -19,11 +19,11 @@ use strobe_broker_base::system::threads::lock;
 use strobe_broker_metrics::MetricServices;
 use strobe_broker_metrics::query_service::QueryService;
 use strobe_broker_metrics::write_service::WriteService;
-use strobe_rules::rule_state::DataOutage;
-use strobe_rules::yaml::FileProblem;
+use strobe_config::yaml::FileProblem;
 use strobe_scrape::config::PrometheusConfig;
 use strobe_scrape::exposition::{ExpositionReader, MetricMetadata};
 use strobe_scrape::sharing::ScraperRoster;
+use strobe_store::DataOutage;
 use strobe_store::Store;
 
 /// What the threads and routes of scraping share.

@@ -9,14 +9,12 @@ use strobe_broker_alerting::routes::alertmanager;
 use strobe_broker_base::http::body::BodyShape;
 use strobe_broker_base::http::call::ServiceCall;
 use strobe_broker_base::http::error::ServiceError;
-use strobe_broker_base::http::param::{ParamKind, RouteParam};
+use strobe_broker_base::http::param::{ParamKind, ParamSource, RouteParam};
 use strobe_broker_base::http::requester::RequesterRole::{
     Administrator, Anonymous, Operator, Viewer, Writer,
 };
 use strobe_broker_base::http::response::{self, ErrorBody};
-use strobe_broker_base::http::route_entry::{
-    ParamSource, RouteAccess, RouteAudit, RouteEntry, RouteScope,
-};
+use strobe_broker_base::http::route_entry::{RouteAccess, RouteAudit, RouteEntry, RouteScope};
 use strobe_broker_metrics::routes::store_handler::StoreHandler;
 use strobe_wire::message::ApiResponse;
 

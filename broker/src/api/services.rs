@@ -146,7 +146,7 @@ impl Services {
         logs::redis::run::start(parts, redis, ingest, series, &self.storage.redis)?;
         hosts::start(parts, &self.hosts, check_messages)?;
 
-        scraping::start(parts, &self.scraping)?;
+        scraping::start(parts, &self.scraping, &alerting::RuleObjectReader)?;
         forwarding::start(&self.forwarding)?;
         metrics::run::graphite::start(parts, &self.metrics.writes)?;
         operations::start(parts, &self.operations)?;

@@ -1,8 +1,9 @@
-//! The labels that identify an alert, and their fingerprint.
+//! The labels of alerts, targets and configuration files. Unlike those of a stored series, they may have empty values.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
+use strobe_wire::schema::Labels;
 
 /// Labels or annotations, sorted by name.
 #[derive(
@@ -59,6 +60,19 @@ impl<N: Into<String>, V: Into<String>> FromIterator<(N, V)> for LabelSet {
     }
 }
 
+impl From<Labels> for LabelSet {
+    fn from(labels: Labels) -> Self {
+        Self::from_iter(labels.0)
+    }
+}
+
+impl From<LabelSet> for Labels {
+    /// Leaves out empty values.
+    fn from(labels: LabelSet) -> Self {
+        Self(labels.0.into_iter().filter(|(_, value)| !value.is_empty()).collect())
+    }
+}
+
 impl fmt::Display for LabelSet {
     /// Prints `{a="b", c="d"}`, as in Alertmanager's group keys.
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -79,5 +93,21 @@ impl fmt::Display for LabelFingerprint {
 
 /// The label that holds the name of an alert's rule.
 pub const ALERT_NAME: &str = "alertname";
+/// The labels that the statistics of logs add to those of a stream.
+pub const STATISTIC_LABELS: [&str; 6] =
+    ["level", "pattern", "pattern_id", "kind", "overflow", "broker"];
+/// The labels of a log stream that the counters of patterns drop, so that their number does not grow with the fleet.
+pub const HOST_LABELS: [&str; 10] = [
+    "instance",
+    "host",
+    "hostname",
+    "host_name",
+    "node",
+    "filename",
+    "pod",
+    "k8s_pod_name",
+    "container_id",
+    "service_instance_id",
+];
 const FNV_OFFSET: u64 = 0xcbf2_9ce4_8422_2325;
 const FNV_PRIME: u64 = 0x0000_0100_0000_01b3;

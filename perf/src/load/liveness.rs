@@ -1,6 +1,6 @@
 //! When a simulated agent leaves its broker, and where it goes then.
 
-use super::{AgentState, LoadStats, PendingWelcome, SimulatedAgent};
+use super::{AgentState, DIAL_MAX, LoadStats, PendingWelcome, SPREAD_MAX, SimulatedAgent};
 use std::time::{Duration, Instant};
 use strobe_wire::link::QuicLink;
 
@@ -98,5 +98,3 @@ const SILENCE_ALONE_MAX: Duration = Duration::from_secs(3);
 const PING_AFTER: Duration = Duration::from_millis(400);
 const PING_ALONE_AFTER: Duration = Duration::from_millis(1_500);
 const GREETING_MAX: Duration = Duration::from_secs(10);
-pub(super) const DIAL_MAX: Duration = Duration::from_secs(2);
-pub(super) const SPREAD_MAX: Duration = Duration::from_millis(150);

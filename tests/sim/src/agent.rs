@@ -1,6 +1,6 @@
 //! One life of a host's agent: the real sealer, ring, uplink and link, without their threads.
 
-use super::ledger::{FrameId, FrameLedger, SentFrame};
+use super::ledger::{FrameId, FrameLedger, SentFrame, instance};
 use bytes::Bytes;
 use hugepage_config::{MemoryRegion, WantedPages};
 use std::net::SocketAddr;
@@ -349,11 +349,6 @@ fn local_config() -> AgentConfig {
     let interval = ["--interval".to_owned(), "250ms".to_owned()];
     let settings = Settings::from_sources(KEYS, None, &|_| None, &interval).expect("good settings");
     AgentConfig::new(&settings, &|_| Some("/nowhere".to_owned())).expect("good settings")
-}
-
-/// The `instance` of a host.
-pub(crate) fn instance(host: HostId) -> String {
-    format!("host-{}", host.0)
 }
 
 /// Two sections: one with every kind of column, and one with a single column.

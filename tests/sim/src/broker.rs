@@ -1,12 +1,12 @@
 //! One life of a broker: the real network loop, writer and control plane. Queues and simulated delays stand
 //! in for their threads.
 
-use super::disk::SimDisk;
 use super::keys::FleetKeys;
 use super::mirror::{RedisSetup, RedisWriters};
 use crate::failpoint::PlantedBug;
 use crate::live_settings::SimSettings;
 use crate::logs::{PlantedLogBug, SimLogWriter};
+use crate::turn::TurnContext;
 use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -29,7 +29,6 @@ use strobe_journal::JournalPosition;
 use strobe_store::{DurableFrames, OpenedStore, Store, StoreConfig};
 use strobe_wire::ids::Seq;
 use strobe_wire::link::QuicLink;
-use strobe_wire::random::SeededRandom;
 
 /// A broker from its start to its next crash.
 pub(crate) struct SimBroker {
@@ -76,16 +75,6 @@ pub(crate) struct BrokerParts<'a> {
     /// Where its logs are, in a run that has any.
     pub(crate) log_dir: Option<PathBuf>,
     pub(crate) planted_log_bug: Option<PlantedLogBug>,
-}
-
-/// The clocks of one turn, and what determines how long its work takes.
-pub(crate) struct TurnContext<'a> {
-    pub(crate) now: Instant,
-    pub(crate) now_ms: i64,
-    pub(crate) disk: &'a SimDisk,
-    /// How long the disk takes, at most.
-    pub(crate) work_ms: u64,
-    pub(crate) rng: &'a mut SeededRandom,
 }
 
 impl SimBroker {

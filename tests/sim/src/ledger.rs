@@ -2,7 +2,6 @@
 //!
 //! At the end of a run, call [`FrameLedger::check_store`] for each broker, then [`FrameLedger::check_acknowledged`] once.
 
-use super::agent::instance;
 use super::redis::SimRedis;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
@@ -406,6 +405,11 @@ fn visible_with_markers(store: &Store) -> BTreeSet<SeriesSample> {
         scanned.expect("a scan");
     }
     seen
+}
+
+/// The `instance` of a host.
+pub(crate) fn instance(host: HostId) -> String {
+    format!("host-{}", host.0)
 }
 
 /// The step of the finer rollup.

@@ -51,6 +51,7 @@ mod redis;
 mod run_stats;
 mod shrink;
 mod trace;
+mod turn;
 mod world;
 
 pub use failpoint::PlantedBug;

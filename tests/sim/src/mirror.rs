@@ -1,8 +1,8 @@
 //! A broker's two writers to Redis, the mirror and the log, with simulated delays in place of their
 //! threads.
 
-use super::broker::TurnContext;
 use super::redis::SimRedis;
+use super::turn::TurnContext;
 use std::cell::Cell;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};

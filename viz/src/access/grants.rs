@@ -3,6 +3,7 @@
 //! Call [`GrantQueue::push`], then [`GrantQueue::poll`] whenever the loop wakes. A connection has at most one
 //! check under way, so the queue is never full.
 
+use crate::remote::unavailable;
 use mio::Waker;
 use std::collections::{HashMap, VecDeque};
 use std::hash::{BuildHasher, RandomState};
@@ -11,7 +12,7 @@ use std::sync::mpsc::{Receiver, TryRecvError};
 use strobe_broker::dashboard::{GRANT_FOR_WRITE, GRANT_PATH};
 use strobe_wire::message::{ApiResponse, HttpAnswer, RequestOrigin};
 
-use crate::backend::{BrokerBackend, CallerHandle, get_request, unavailable};
+use crate::backend::{BrokerBackend, CallerHandle, get_request};
 
 /// The checks that wait for the broker, by the slot of their connection.
 pub(crate) struct GrantQueue {

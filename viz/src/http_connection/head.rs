@@ -3,7 +3,6 @@
 #![deny(clippy::indexing_slicing)]
 
 use super::log_targets;
-use crate::routes::JOB_REPORT_PATH;
 use std::net::IpAddr;
 use strobe_broker::api::{LOKI_TAIL_PATH, is_elasticsearch_path};
 use strobe_wire::message::RequestOrigin;
@@ -269,3 +268,4 @@ fn expects_continue(headers: &RequestHeaders<'_, '_>) -> Result<bool, HttpRefusa
 }
 
 const JOB_MESSAGE_BYTES_MAX: usize = 4096;
+pub(crate) const JOB_REPORT_PATH: &str = "/api/strobe/v1/ping/";

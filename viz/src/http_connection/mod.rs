@@ -38,7 +38,7 @@ pub use request::{FrontLimits, HostPolicy, HttpMethod, HttpRefusal, HttpRequest}
 pub(crate) use sites::OWN_PAGE;
 
 pub(crate) use attempt::AttemptId;
-pub(crate) use head::{RequestHead, TailHandshake};
+pub(crate) use head::{JOB_REPORT_PATH, RequestHead, TailHandshake};
 pub(crate) use sender::{ConnectionPeer, has_session};
 
 use chunks::ChunkDecoder;
@@ -482,7 +482,7 @@ impl HttpConnection {
         };
 
         // Of a job's report only the end is kept, so it needs no limit.
-        let is_report = request.target.starts_with(crate::routes::JOB_REPORT_PATH);
+        let is_report = request.target.starts_with(JOB_REPORT_PATH);
         let refused_from = if is_report { usize::MAX } else { *bytes_max };
         if let Err(refusal) = decoder.decode(&mut self.buffer, &mut request.body, refused_from) {
             return Some(self.refuse(refusal.status, &refusal.why));

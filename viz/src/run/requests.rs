@@ -1,10 +1,10 @@
 //! The event loop's handling of requests that are with the workers: history requests, responses, time-outs.
 
+use crate::remote::unavailable;
 use strobe_broker::api::HISTORY;
 use strobe_wire::message::HttpAnswer;
 
 use super::EventLoop;
-use crate::backend::unavailable;
 use crate::counters::VizCounters;
 use crate::http_connection::{HttpRefusal, HttpRequest};
 use crate::live::{HistoryRequest, WatcherId};

@@ -8,8 +8,7 @@ use strobe_test_support::TestDir;
 use strobe_wire::message::ApiResponse;
 
 use super::*;
-use crate::backend::unavailable;
-use crate::remote::{BrokerCall, RemoteEnd, pair};
+use crate::remote::{BrokerCall, RemoteEnd, pair, unavailable};
 
 struct TestViz {
     /// The calls for other things than grants. They are dropped first, which frees the workers.

@@ -10,7 +10,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use strobe_test_support::TestDir;
 
-use strobe_viz::backend::{BrokerBackend, FeedUpdate, unavailable};
+use strobe_viz::backend::{BrokerBackend, FeedUpdate};
+use strobe_viz::remote::unavailable;
 use strobe_viz::remote::{BrokerCall, RemoteEnd, pair};
 use strobe_viz::{VizConfig, VizServer};
 use strobe_wire::message::{ApiResponse, Hello, HostInfo};

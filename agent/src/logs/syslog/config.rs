@@ -1,5 +1,6 @@
 //! The keys of the syslog input.
 
+use super::tls::SyslogTlsFiles;
 use std::fmt;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -23,14 +24,6 @@ pub(crate) enum SyslogAddress {
     Tcp(SocketAddr),
     Tls(SocketAddr),
     Unix(PathBuf),
-}
-
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(crate) struct SyslogTlsFiles {
-    pub(crate) certificate: PathBuf,
-    pub(crate) key: PathBuf,
-    /// If it is set, senders need a certificate from it.
-    pub(crate) client_ca: Option<PathBuf>,
 }
 
 impl SyslogConfig {

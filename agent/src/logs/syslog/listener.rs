@@ -1,7 +1,8 @@
 //! The sockets that syslog arrives on.
 
-use super::config::{SyslogAddress, SyslogTlsFiles};
+use super::config::SyslogAddress;
 use super::tls;
+use super::tls::SyslogTlsFiles;
 use mio::net::{TcpListener, UdpSocket, UnixDatagram};
 use mio::{Interest, Registry, Token};
 use nix::sys::socket::sockopt::{GetStruct, RcvBuf, RcvBufForce};

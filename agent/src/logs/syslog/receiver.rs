@@ -4,10 +4,11 @@
 //! unread fills its window, which slows its sender. At the limit of connections, new ones wait in the kernel's backlog
 //! until one closes or has been idle.
 
-use super::config::{SyslogAddress, SyslogConfig, SyslogTlsFiles};
+use super::config::{SyslogAddress, SyslogConfig};
 use super::connection::SyslogConnection;
 use super::listener::SyslogListener;
-use super::streams::{MessageArrival, MessageTransport, SyslogStreams};
+use super::streams::{MessageArrival, MessageTransport, RoundTime, SyslogStreams};
+use super::tls::SyslogTlsFiles;
 use crate::logs::counters::LogCounters;
 use mio::{Interest, Registry, Token};
 use nix::sys::socket::{setsockopt, sockopt};
@@ -41,13 +42,6 @@ struct ListenerSlot {
     /// A connection may be waiting that could not be accepted.
     has_waiting: bool,
     last_error: String,
-}
-
-/// The two clocks at the start of a round.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct RoundTime {
-    pub(super) monotonic_ns: u64,
-    pub(super) wall_ns: i64,
 }
 
 impl SyslogReceiver {

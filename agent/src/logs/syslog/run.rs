@@ -3,9 +3,9 @@
 //! If the spool cannot be written, batches go straight to the queue, and are lost only if the agent is killed too.
 
 use super::config::SyslogConfig;
-use super::receiver::{RoundTime, SyslogReceiver};
+use super::receiver::SyslogReceiver;
 use super::spool::SyslogSpool;
-use super::streams::SyslogStreams;
+use super::streams::{RoundTime, SyslogStreams};
 use crate::clock;
 use crate::logs::context::{self, LogContext};
 use crate::logs::records::RecordBatch;

@@ -3,7 +3,6 @@
 //! A stream is a host and a program. Each has a source of its own for as long as it is remembered, and numbers its
 //! messages from 0. Streams beyond the limit keep their labels, but share one source, which compresses less well.
 
-use super::receiver::RoundTime;
 use crate::logs::counters::LogCounters;
 use crate::logs::gap::LogGap;
 use crate::logs::records::{
@@ -68,6 +67,13 @@ struct SyslogStream {
     /// Losses that have no marker yet.
     dropped: u64,
     overflowed: u64,
+}
+
+/// The two clocks at the start of a round.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct RoundTime {
+    pub(super) monotonic_ns: u64,
+    pub(super) wall_ns: i64,
 }
 
 impl SyslogStreams {

@@ -1,14 +1,21 @@
 //! The server side of syslog over TLS (RFC 5425).
 
-use super::config::SyslogTlsFiles;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
 use rustls::{RootCertStore, ServerConfig};
 use std::fmt::Display;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
+
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(crate) struct SyslogTlsFiles {
+    pub(crate) certificate: PathBuf,
+    pub(crate) key: PathBuf,
+    /// If it is set, senders need a certificate from it.
+    pub(crate) client_ca: Option<PathBuf>,
+}
 
 /// Reads the certificates and the key.
 pub(super) fn server_config(files: &SyslogTlsFiles) -> io::Result<Arc<ServerConfig>> {

@@ -1,6 +1,7 @@
 //! Records who is on an alert, and takes that back.
 
 use super::params::{author, parse_duration_ms};
+use super::refusal::refusal_of;
 use super::selection::{AlertSelection, FiringAlertSearch};
 use crate::AlertingServices;
 use schemars::JsonSchema;
@@ -63,7 +64,10 @@ pub(crate) fn add(
 
         let until_ms = duration_ms.map(|duration_ms| now_ms.saturating_add(duration_ms));
         let ack = AlertAck { by, comment, at_ms: now_ms, until_ms, remind_ms };
-        alerts.iter().try_for_each(|alert| dispatcher.acknowledge(*alert, ack.clone(), now_ms))?;
+        alerts
+            .iter()
+            .try_for_each(|alert| dispatcher.acknowledge(*alert, ack.clone(), now_ms))
+            .map_err(refusal_of)?;
         Ok::<_, ServiceError>(alerts.len())
     })??;
     Ok(Json(AckCount { acknowledged, warning: call.services.alerts.unsaved_warning() }))

@@ -3,6 +3,7 @@
 use super::acks::without_those_of_others;
 use super::listed_alert::{FiringAlert, ListedAlert};
 use super::params::required_text;
+use super::refusal::refusal_of;
 use crate::AlertingServices;
 use crate::links::{LinkAction, LinkGrant, LinkScope, LinkSigner, name_hash};
 use crate::visibility::VisibleAlerts;
@@ -121,7 +122,8 @@ pub(crate) fn redeem(
                 let free = without_those_of_others(dispatcher, all, &by)?;
                 let ack = AlertAck { by, comment, at_ms: now_ms, ..AlertAck::default() };
                 free.iter()
-                    .try_for_each(|alert| dispatcher.acknowledge(*alert, ack.clone(), now_ms))?;
+                    .try_for_each(|alert| dispatcher.acknowledge(*alert, ack.clone(), now_ms))
+                    .map_err(refusal_of)?;
                 (free.len(), format!("Acknowledged {}.", alert_count(free.len())))
             }
             LinkAction::Silence => {
@@ -134,7 +136,9 @@ pub(crate) fn redeem(
                     ..AlertSilence::default()
                 };
                 for matchers in silence_matchers(&alerts) {
-                    dispatcher.set_silence(AlertSilence { matchers, ..silence.clone() }, now_ms)?;
+                    dispatcher
+                        .set_silence(AlertSilence { matchers, ..silence.clone() }, now_ms)
+                        .map_err(refusal_of)?;
                 }
                 let more = if EXACT_SILENCES_MAX < total {
                     ", and others with the labels they share,"
@@ -149,7 +153,7 @@ pub(crate) fn redeem(
         };
 
         // This comes last, so that a refused name or comment does not use the link up.
-        dispatcher.use_token(&grant.id(), grant.expires_ms, now_ms)?;
+        dispatcher.use_token(&grant.id(), grant.expires_ms, now_ms).map_err(refusal_of)?;
         Ok(Json(LinkOutcome { action: action_name(grant.action), total, message }))
     })?
 }

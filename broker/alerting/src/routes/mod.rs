@@ -15,6 +15,7 @@ pub(crate) mod links;
 pub mod list;
 pub mod listed_alert;
 pub(crate) mod params;
+mod refusal;
 pub(crate) mod rehearsal;
 pub mod rule_explanation;
 pub(crate) mod rule_lists;

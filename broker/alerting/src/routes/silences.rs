@@ -8,6 +8,7 @@ use super::listed_alert::FiringAlert;
 use super::params::{
     DEFAULT_LIMIT, PageParams, author, parse_duration_ms, parse_matchers, required_text,
 };
+use super::refusal::refusal_of;
 use crate::AlertingServices;
 use crate::visibility::{VisibleAlerts, confine};
 use schemars::JsonSchema;
@@ -195,7 +196,8 @@ pub(crate) fn save(
     };
     let duration_ms = parse_duration_ms("duration", draft.duration.as_deref())?;
     let zone = draft.zone.as_deref().unwrap_or("UTC");
-    let schedule = draft.repeat.map(|text| SilenceSchedule::parse(&text, zone)).transpose()?;
+    let parse = |text: String| SilenceSchedule::parse(&text, zone).map_err(refusal_of);
+    let schedule = draft.repeat.map(parse).transpose()?;
     if schedule.is_some() && duration_ms.or(draft.starts_ms).or(draft.ends_ms).is_some() {
         return Err(ServiceError::invalid(
             "`repeat` takes the place of `duration`, `starts_ms` and `ends_ms`",
@@ -316,7 +318,7 @@ fn store(
         Some(schedule) => dispatcher.set_recurring_silence(silence, schedule.clone(), now_ms),
         None => dispatcher.set_silence(silence, now_ms),
     };
-    let id = set(dispatcher, silence)?;
+    let id = set(dispatcher, silence).map_err(refusal_of)?;
     let saved = VisibleAlerts::all(dispatcher).silence(&id)?.clone();
     let mut listed = describe(dispatcher, &saved, now_ms);
     listed.alerts = muted_count(dispatcher, &saved, now_ms);
@@ -337,7 +339,7 @@ fn store(
             Err(why) => warning = Some(format!("the hosts' local exporters are not muted: {why}")),
         }
     } else if let Some(old_twin) = exporters.old_twin {
-        dispatcher.expire_silence(&old_twin, now_ms)?;
+        dispatcher.expire_silence(&old_twin, now_ms).map_err(refusal_of)?;
     }
     Ok(SavedSilence {
         silence: listed,
@@ -356,9 +358,9 @@ pub(crate) fn expire(
         let twins =
             ExporterTwins::find(VisibleAlerts::of(dispatcher, call.scope()), dispatcher, now_ms);
         if let Some(twin) = twins.of(id).map(str::to_owned) {
-            dispatcher.expire_silence(&twin, now_ms)?;
+            dispatcher.expire_silence(&twin, now_ms).map_err(refusal_of)?;
         }
-        Ok::<_, ServiceError>(dispatcher.expire_silence(id, now_ms)?)
+        dispatcher.expire_silence(id, now_ms).map_err(refusal_of)
     })??;
     Ok(Json(SilenceId { id: id.to_owned() }))
 }
@@ -367,7 +369,7 @@ pub(crate) fn expire(
 pub(crate) fn end(call: &ServiceCall<'_, AlertingServices>, id: &str) -> Result<(), ServiceError> {
     call.services.alerts.change(|dispatcher, now_ms| {
         VisibleAlerts::of(dispatcher, call.scope()).silence(id)?;
-        Ok(dispatcher.expire_silence(id, now_ms)?)
+        dispatcher.expire_silence(id, now_ms).map_err(refusal_of)
     })?
 }
 

@@ -14,7 +14,8 @@ use crate::coordinator::AlertTime;
 use std::collections::VecDeque;
 use std::ops::Range;
 use strobe_broker_base::system::clock::CLOCK_STEP_MS_MIN;
-use strobe_rules::rule_state::DataOutage;
+use strobe_rules::rule_state::OUTAGE_CONCERN_MS_MAX;
+use strobe_store::DataOutage;
 
 /// The recent outages. It is observed about once a second, and before each round of rules.
 #[derive(Debug, Default)]
@@ -85,7 +86,7 @@ impl OutageWatch {
         }
 
         let ago_ms = |span: &OutageSpan| now.monotonic_ms - span.end_ms;
-        self.ended.retain(|span| ago_ms(span) < DataOutage::CONCERN_MS_MAX);
+        self.ended.retain(|span| ago_ms(span) < OUTAGE_CONCERN_MS_MAX);
         let spans = self.ongoing.iter().chain(self.ended.iter().rev());
         let describe = |span: &OutageSpan| DataOutage {
             reason: span.reason.clone(),

@@ -4,7 +4,7 @@ pub(crate) mod dispatch;
 mod file_follower;
 mod forward;
 pub(crate) mod parts;
-mod rule_objects;
+pub(crate) mod rule_objects;
 pub(crate) mod rules;
 pub mod watch;
 

@@ -3,9 +3,17 @@
 
 use crate::configuration::{DocumentSource, RuleDocument};
 use crate::document_service::DocumentService;
+use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use strobe_broker_scraping::kubernetes::rule_objects::WantedRuleFiles;
+use strobe_broker_scraping::kubernetes::rule_objects::{RuleSpecReader, WantedRuleFiles};
+use strobe_formats::regex_budget::PatternCosts;
+use strobe_rules::rule_file::{RuleConfinement, resource_pattern_costs, rule_file_of_resource};
+use strobe_scrape::kubernetes::monitor::CONFINED_INTERVAL_MS_MIN;
+
+/// Makes rule files of the objects that scraping watches.
+#[derive(Debug)]
+pub struct RuleObjectReader;
 
 /// What was last compared.
 #[derive(Default)]
@@ -20,6 +28,18 @@ struct FileChange<'a> {
     key: &'a str,
     /// `None` removes the file.
     text: Option<&'a str>,
+}
+
+impl RuleSpecReader for RuleObjectReader {
+    fn pattern_costs(&self, spec: &Value) -> PatternCosts {
+        resource_pattern_costs(spec)
+    }
+
+    fn rule_file(&self, spec: &Value, confined_to: Option<&str>) -> Result<String, String> {
+        let confine =
+            |namespace| RuleConfinement { namespace, interval_ms_min: CONFINED_INTERVAL_MS_MIN };
+        rule_file_of_resource(spec, confined_to.map(confine)).map_err(|why| why.to_string())
+    }
 }
 
 impl RuleObjectSync {

@@ -2,9 +2,8 @@
 
 use super::error::ServiceError;
 use super::form::FormParams;
-use super::param::{RouteParam, decode_params, params_of};
+use super::param::{ParamSource, RouteParam, decode_params, params_of};
 use super::response;
-use super::route_entry::ParamSource;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::Serialize;
 use serde::de::DeserializeOwned;

@@ -1,7 +1,6 @@
 //! Why a service did not do what was asked.
 
 use strobe_logql::LogQueryError;
-use strobe_rules::dispatch::DispatchError;
 
 /// A refusal or failure, in the classes of Prometheus's HTTP API.
 #[derive(Debug, thiserror::Error)]
@@ -93,15 +92,5 @@ impl From<LogQueryError> for ServiceError {
             _ => "bad_data",
         };
         Self { status, kind, message: error.to_string(), retry_after_s: None }
-    }
-}
-
-impl From<DispatchError> for ServiceError {
-    fn from(error: DispatchError) -> Self {
-        match error {
-            DispatchError::NotFound(_) => Self::not_found(error),
-            DispatchError::Full(_) => Self::refused(error),
-            DispatchError::Invalid(_) => Self::invalid(error),
-        }
     }
 }

@@ -30,6 +30,15 @@ pub enum ParamKind {
     List,
 }
 
+/// From where parameters are decoded before the handler is called.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ParamSource {
+    Nowhere,
+    QueryString,
+    /// The query string and the body of a POST.
+    Form,
+}
+
 impl RouteParam {
     /// Describes an optional parameter with any text.
     pub const fn text(name: &'static str, description: &'static str) -> Self {

@@ -2,7 +2,7 @@
 
 use super::body::BodyShape;
 use super::form::FormParams;
-use super::param::RouteParam;
+use super::param::{ParamSource, RouteParam};
 use super::requester::{Requester, RequesterRole};
 use schemars::JsonSchema;
 use strobe_wire::message::ApiRequest;
@@ -89,15 +89,6 @@ pub enum RouteAudit {
     Described {
         if_unwritten: &'static str,
     },
-}
-
-/// From where parameters are decoded before the handler is called.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum ParamSource {
-    Nowhere,
-    QueryString,
-    /// The query string and the body of a POST.
-    Form,
 }
 
 impl<H> RouteEntry<H> {

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
-use strobe_rules::duration::format_ms;
+use strobe_config::duration::format_ms;
 use strobe_wire::settings::duration_within;
 
 /// A job that is checked, as it was configured.

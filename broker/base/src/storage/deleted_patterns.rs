@@ -3,9 +3,9 @@
 //! Those are the series that describe patterns, and what rules have made of them, such as `ALERTS`. Each broker derives
 //! the same list from the log store's, so it needs no command of its own, and holds for as long as that lists it.
 
+use strobe_config::labels::LabelSet;
+use strobe_config::labels::STATISTIC_LABELS;
 use strobe_log_store::{LineCondition, LineTest, LogDeletion, LogStore};
-use strobe_rules::labels::LabelSet;
-use strobe_rules::log_rules::STATISTIC_LABELS;
 use strobe_store::{CompiledMatcher, LabelMatcher, MatchOp, SeriesDeletion, TimeRange};
 
 /// The same deletions, for testing alerts.

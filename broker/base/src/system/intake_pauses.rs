@@ -12,7 +12,7 @@
 use super::threads::lock;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
-use strobe_rules::rule_state::DataOutage;
+use strobe_store::DataOutage;
 
 /// The recent times in which this broker stored no samples, which rules must not take for a fault of the hosts.
 #[derive(Debug, Default)]

@@ -11,9 +11,9 @@ use strobe_aggregator::config::PluginConfig;
 use strobe_aggregator::output_series::{OutputFormat, OutputRound, OutputSeries};
 use strobe_broker_base::system::clock::{elapsed_ms, monotonic};
 use strobe_broker_base::system::threads::{StopFlag, lock};
+use strobe_config::labels::LabelSet;
 use strobe_formats::native_histogram::PART_LABEL;
 use strobe_journal::JournalPosition;
-use strobe_rules::labels::LabelSet;
 use strobe_scrape::config::{QueueConfig, ReceiverConfig};
 use strobe_scrape::relabel::relabel;
 use strobe_store::{FollowedChunk, FollowedSample, WalFollower};
@@ -172,9 +172,7 @@ impl OutputLoop {
                 {
                     None
                 } else if config.is_processor {
-                    own.value(PROCESSOR_LABEL)
-                        .is_none()
-                        .then(|| LabelSet(own.0.into_iter().collect()))
+                    own.value(PROCESSOR_LABEL).is_none().then(|| own.into())
                 } else {
                     Some(with_external(own))
                 }

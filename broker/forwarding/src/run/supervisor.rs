@@ -16,8 +16,8 @@ use strobe_aggregator::output_series::OutputFormat;
 use strobe_broker_base::system::clock::{monotonic, sleep_until, wall_ms};
 use strobe_broker_base::system::error::BrokerError;
 use strobe_broker_base::system::threads::{StopFlag, lock, spawn};
+use strobe_config::labels::LabelSet;
 use strobe_journal::{JournalPosition, free_bytes};
-use strobe_rules::labels::LabelSet;
 
 struct OutputSupervisor {
     service: Arc<ForwardingService>,

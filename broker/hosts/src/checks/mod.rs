@@ -13,7 +13,6 @@
 pub use strobe_broker_base::settings::host_checks::HostChecksConfig;
 
 use super::flapping::FlapDetector;
-use super::probes::{DOWN, REASON};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use strobe_cluster::kinds::targets::TargetRecord;
 use strobe_discovery::FoundMachine;
@@ -432,6 +431,9 @@ pub(super) const ONLY_REDIRECT: &str = "saw only a redirect";
 const REASON_CHARS_MAX: usize = 300;
 /// Proposals that may wait. Further machines are found again by the next run of discovery.
 const ACTIONS_MAX: usize = 20_000;
+pub(crate) const DOWN: &str = "strobe_check_down";
+/// Is 1 while a check fails, or has a caveat. Its label `reason` says which.
+pub(crate) const REASON: &str = "strobe_check_reason";
 
 #[cfg(test)]
 mod tests {

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use strobe_broker_base::settings::job_spec::{JobSpec, ScheduleError};
 use strobe_cluster::AgreedState;
 use strobe_cluster::kinds::job_runs::{self, FAILED, JobRecord, ListeningOutage, ListeningTimes};
-use strobe_rules::duration::format_ms;
+use strobe_config::duration::format_ms;
 use strobe_wire::utc;
 
 /// A copy of what is agreed about all jobs.

@@ -3,8 +3,8 @@
 use super::service::JobService;
 use super::verdict::JobStates;
 use crate::check_labels::{CheckKey, checks_of};
-use crate::checks::{labels, reason_label};
-use crate::probes::{DOWN, REASON, STRIKES};
+use crate::checks::{DOWN, REASON, labels, reason_label};
+use crate::probes::STRIKES;
 use crate::standing_series::StandingSeries;
 use std::collections::BTreeMap;
 use strobe_broker_base::cluster::run::PlaneHandle;

@@ -13,8 +13,8 @@ use strobe_broker_base::http::client::credentials::proxy_for;
 use strobe_broker_base::http::client::{ProxyServer, TlsSettings, tls_config};
 use strobe_broker_base::settings::check_spec::bare_host;
 use strobe_broker_scraping::client::ConfiguredClient;
-use strobe_rules::channels::HttpSettings;
-use strobe_rules::yaml::{self, FileProblem, YamlNode};
+use strobe_config::http_settings::HttpSettings;
+use strobe_config::yaml::{self, FileProblem, YamlNode};
 use ureq::http::Uri;
 use url::Url;
 

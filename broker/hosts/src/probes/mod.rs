@@ -19,6 +19,6 @@ mod trust;
 
 pub use attempt::{ProbeJob, ProbeResult};
 pub(crate) use credentials::CheckCredentials;
-pub(crate) use samples::{DOWN, EXPIRY, REASON, REFUSED, SITE_EXPIRY, SITE_LIFETIME, STRIKES};
+pub(crate) use samples::{EXPIRY, REFUSED, SITE_EXPIRY, SITE_LIFETIME, STRIKES};
 pub(crate) use schedule::{ProbeDefaults, ProbeSchedule};
 pub(crate) use trust::CertificateLife;

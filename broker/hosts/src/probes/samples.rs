@@ -2,7 +2,7 @@
 
 use super::attempt::{ProbeId, ProbeResult};
 use super::failure::ProbeError;
-use crate::checks::{labels, reason_label};
+use crate::checks::{REASON, labels, reason_label};
 use std::borrow::Cow;
 use std::time::Duration;
 use strobe_broker_base::settings::check_spec::ProbeKind;
@@ -120,9 +120,6 @@ fn phase_sample(metric: &'static str, phase: &'static str, time: Duration) -> Pr
     ProbeSample::new(metric, time.as_secs_f64()).with("phase", phase)
 }
 
-/// Is 1 while a check fails, or has a caveat. Its label `reason` says which.
-pub(crate) const REASON: &str = "strobe_check_reason";
-pub(crate) const DOWN: &str = "strobe_check_down";
 pub(crate) const STRIKES: &str = "strobe_check_strikes";
 pub(crate) const EXPIRY: &str = "probe_ssl_earliest_cert_expiry";
 const CHAIN_EXPIRY: &str = "probe_ssl_last_chain_expiry_timestamp_seconds";

@@ -9,8 +9,8 @@
 //! sites cannot delay a live one. A turn that a probe misses is counted.
 
 use super::attempt::{ProbeId, ProbeJob, ProbeResult};
-use super::samples::{DOWN, ProbeSample, REASON, STRIKES, samples_of};
-use crate::checks::LookoutCounts;
+use super::samples::{ProbeSample, STRIKES, samples_of};
+use crate::checks::{DOWN, LookoutCounts, REASON};
 use crate::flapping::FlapDetector;
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};

@@ -13,7 +13,7 @@ use strobe_broker_base::settings::config::BrokerConfig;
 use strobe_broker_base::settings::host_checks::checks_for_all;
 use strobe_broker_base::system::clock::wall_ms;
 use strobe_broker_base::system::error::BrokerError;
-use strobe_rules::yaml::FileProblem;
+use strobe_config::yaml::FileProblem;
 use strobe_wire::text_file::WatchedText;
 
 pub(super) struct ProbeRunner {

@@ -14,9 +14,9 @@ use crate::series::batch::LogSeriesBatch;
 use foldhash::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
+use strobe_config::labels::HOST_LABELS;
 use strobe_log_patterns::PatternId;
 use strobe_log_store::LogStream;
-use strobe_rules::log_rules::HOST_LABELS;
 use strobe_wire::logs::{LogLabel, LogLevel};
 
 #[derive(Debug)]

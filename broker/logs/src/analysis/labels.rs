@@ -1,7 +1,7 @@
 //! The labels of the series that describe streams and patterns.
 
+use strobe_config::labels::STATISTIC_LABELS;
 use strobe_log_patterns::PatternId;
-use strobe_rules::log_rules::STATISTIC_LABELS;
 use strobe_wire::logs::LogLabel;
 
 /// Returns a stream's labels for a series. Those that clash with the series' own get the prefix `exported_`.

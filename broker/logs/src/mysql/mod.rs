@@ -1,4 +1,4 @@
-//! The archive of logs in MySQL or MariaDB. docs/logs/mysql.md describes its tables.
+//! The archive of logs in MySQL or MariaDB. docs/reference/archive-tables.md describes its tables.
 //!
 //! ```text
 //! log store ──copier──▶ batch ──one transaction──▶ lines, streams, positions ──reader──▶ LogQL

@@ -1,4 +1,4 @@
-//! The names of the Redis keys for logs. docs/operate/redis.md describes their contents.
+//! The names of the Redis keys for logs. docs/reference/redis-keys.md describes their contents.
 //!
 //! Braces are hash tags: they keep the keys of one script, or of one `ZUNION`, in one slot of a Redis Cluster.
 

@@ -7,7 +7,8 @@
 //! ```
 //!
 //! Both follow the store on threads of their own, so the writer never waits for Redis. Only the replies to batches
-//! of the class `wal+redis` do. docs/operate/redis.md has the layout, and docs/operate/redis-durability.md the guarantees.
+//! of the class `wal+redis` do. docs/reference/redis-keys.md has the layout, and
+//! docs/operate/redis-durability.md the guarantees.
 
 mod classes;
 mod copy;

@@ -15,7 +15,8 @@ use strobe_broker_base::http::requester::Requester;
 use strobe_broker_base::http::response::{self, JSON, text_with_status};
 use strobe_broker_base::system::clock::wall_ns;
 use strobe_broker_base::system::request_memory::REQUEST_MEMORY;
-use strobe_formats::line_metrics::influx::{TextPoint, unit_ns};
+use strobe_formats::line_metrics::TextPoint;
+use strobe_formats::line_metrics::influx::unit_ns;
 use strobe_wire::message::{ApiRequest, ApiResponse};
 
 /// The parameters of InfluxDB's write routes.

@@ -2,9 +2,8 @@
 
 use crate::MetricServices;
 use crate::remote_write::{BODY_BYTES_MAX, expanded_bytes_max, time_bounds};
-use crate::series_intake::WriteOrigin;
-use crate::series_limits::SeriesSender;
 use crate::series_owners::{ForwardedWrite, PEER_DELTAS_PATH, unpack};
+use crate::write_origin::{SeriesSender, WriteOrigin};
 use crate::write_outcome::WriteOutcome;
 use crate::write_service::WriteService;
 use strobe_broker_base::http::call::{CallEffects, ServiceCall};

@@ -3,7 +3,7 @@
 //! Nothing is read while the store refuses. TCP senders then wait, and the kernel drops datagrams, which is counted.
 
 use crate::keys::MetricSettings;
-use crate::series_intake::WriteOrigin;
+use crate::write_origin::WriteOrigin;
 use crate::write_service::WriteService;
 use mio::net::{TcpListener, TcpStream, UdpSocket};
 use mio::{Events, Interest, Poll, Token};

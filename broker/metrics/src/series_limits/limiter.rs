@@ -5,9 +5,8 @@
 use super::SeriesHash;
 use super::settings::{SeriesLimit, SeriesLimits, weight};
 use super::suspects::SeriesSample;
-use crate::series_intake::WriteOrigin;
+use crate::write_origin::{SeriesSender, WriteOrigin};
 use foldhash::HashMap;
-use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::hash::BuildHasher;
 use std::ops::ControlFlow;
@@ -32,18 +31,6 @@ pub(crate) struct SeriesLimiter {
     /// Minutes since the start.
     minute: u64,
     refused_samples: [u64; SeriesLimit::ALL.len()],
-}
-
-/// Who writes series.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-pub(crate) enum SeriesSender {
-    /// Remote-write without sign-in.
-    Anonymous,
-    /// Remote-write with a key or by a user, named as in the audit log.
-    Account(String),
-    Rules,
-    /// Shares the limits of all remote-write.
-    Scrapes,
 }
 
 /// What was refused of one write.
@@ -367,17 +354,6 @@ impl SeriesLimiter {
             0 < sender.usage.active || 0 < sender.usage.new_in_hour
         });
         self.sender_ids.retain(|_, id| self.usage.senders.contains_key(id));
-    }
-}
-
-impl SeriesSender {
-    pub(crate) fn name(&self) -> &str {
-        match self {
-            Self::Anonymous => "remote-write",
-            Self::Account(name) => name,
-            Self::Rules => "rules",
-            Self::Scrapes => "scraping",
-        }
     }
 }
 

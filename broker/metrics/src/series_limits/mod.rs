@@ -20,7 +20,7 @@ mod suspects;
 
 pub use hash::SeriesHash;
 pub use limiter::SeriesCounts;
-pub(crate) use limiter::{SeriesLimiter, SeriesRefusal, SeriesSender};
+pub(crate) use limiter::{SeriesLimiter, SeriesRefusal};
 pub use settings::{SeriesLimit, SeriesLimits};
 
 #[cfg(test)]

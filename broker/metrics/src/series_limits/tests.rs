@@ -1,7 +1,8 @@
 //! A sender that puts a new `request_id` on each sample must be refused before the broker runs out of memory.
 
-use super::{SeriesLimit, SeriesLimiter, SeriesLimits, SeriesSender};
+use super::{SeriesLimit, SeriesLimiter, SeriesLimits};
 use crate::series_limits::keys::SERIES_KEYS;
+use crate::write_origin::SeriesSender;
 use std::ops::Range;
 use std::time::{Duration, Instant};
 use strobe_broker_base::system::clock::monotonic;

@@ -1,7 +1,7 @@
 //! `strobe cluster …`: makes a cluster, and changes its members, leader, shards and Redis.
 
 use crate::OperationServices;
-use crate::findings::{ClusterFinding, ListedFinding};
+use crate::finding::{ClusterFinding, ListedFinding};
 use crate::redis_sharing_service::SharedStore;
 use schemars::JsonSchema;
 use serde::Deserialize;

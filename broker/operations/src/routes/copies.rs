@@ -60,9 +60,6 @@ pub(crate) fn change(
         Some(1) if answers.values().flat_map(|it| &it.copy).any(|it| it.is_required) => {
             return Err(ServiceError::refused("broker.durability is \"wal+peer\", which needs 2 copies: change it first"));
         }
-        Some(2) if answers.values().any(|it| it.vitals.redis.is_some()) => {
-            return Err(ServiceError::refused("this cluster has a Redis, which takes the place of the second copy"));
-        }
         Some(1) => lines.push("The cluster now keeps 1 copy of its data, and removes the second.".to_owned()),
         Some(2) => lines.push(format!(
             "The cluster now keeps 2 copies of its data. {} `strobe cluster copies` shows the progress.",

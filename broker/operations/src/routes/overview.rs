@@ -1,7 +1,7 @@
 //! The state of the cluster for whoever may see the fleet: brokers, shards, hosts and findings.
 
 use crate::OperationServices;
-use crate::findings::{ClusterFinding, ListedFinding};
+use crate::finding::{ClusterFinding, ListedFinding};
 use crate::vitals::{BrokerVitals, DiskUse, RawSampleReach, SavedTimes};
 use schemars::JsonSchema;
 use serde::Serialize;

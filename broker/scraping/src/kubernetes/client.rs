@@ -7,8 +7,8 @@ use std::io::Read;
 use std::path::Path;
 use std::time::Duration;
 use strobe_broker_base::system::clock::monotonic;
-use strobe_rules::channels::HttpSettings;
-use strobe_rules::yaml;
+use strobe_config::http_settings::HttpSettings;
+use strobe_config::yaml;
 use strobe_scrape::kubernetes::config::ApiServer;
 use ureq::BodyReader;
 

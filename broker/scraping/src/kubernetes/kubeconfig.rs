@@ -5,7 +5,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use std::path::Path;
-use strobe_rules::yaml::{self, FileProblem, YamlNode};
+use strobe_config::yaml::{self, FileProblem, YamlNode};
 
 pub(super) fn read(path: &Path) -> Result<Value, FileProblem> {
     let root = yaml::parse(&path.to_string_lossy(), &files::read(path)?)?;

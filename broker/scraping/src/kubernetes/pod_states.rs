@@ -12,8 +12,7 @@ use std::sync::{Arc, Mutex};
 use strobe_broker_base::system::clock::wall_ms;
 use strobe_broker_base::system::threads::lock;
 use strobe_broker_metrics::query_service::QueryService;
-use strobe_promql::CallerHandle;
-use strobe_rules::rule_state::{QueryAnswer, RecordedSample};
+use strobe_promql::{CallerHandle, QueryOutput};
 use strobe_scrape::kubernetes::object::KubeObject;
 use strobe_scrape::kubernetes::states::ObjectState;
 
@@ -143,8 +142,16 @@ impl PodStates {
             "count by (namespace, pod, uid, exported_namespace) (kube_pod_status_phase{{phase=\"Running\", {others}}}) \
              or count by (namespace, job_name) (kube_job_owner{{{others}}})"
         );
-        let (samples, is_complete) = match self.ask(&query) {
-            Ok(answer) => (answer.samples, answer.partial_reason.is_none()),
+        let answer = self.queries.run(&CallerHandle::default(), |context| {
+            let deadline = context.deadline.within(QUERY_MS_MAX);
+            let output = context.engine.instant(&query, wall_ms(), context.limits, deadline);
+            match output.map_err(|why| why.to_string())? {
+                QueryOutput::Vector(all) => Ok((all, context.engine.store().warnings().is_empty())),
+                _ => Err("the result is no instant vector".to_owned()),
+            }
+        });
+        let (samples, is_complete) = match answer {
+            Ok(answer) => answer,
             Err(why) => {
                 return log::warn!("cannot look for the series of kube-state-metrics: {why}");
             }
@@ -153,7 +160,7 @@ impl PodStates {
         if is_complete {
             *foreign = ForeignSeries::default();
         }
-        for RecordedSample { labels, .. } in samples {
+        for (labels, _) in samples {
             let [namespace, pod, uid, job] =
                 ["namespace", "pod", "uid", "job_name"].map(|name| labels.value(name));
             if !labels.value("exported_namespace").is_empty() {
@@ -165,20 +172,6 @@ impl PodStates {
                 foreign.jobs.insert(format!("{namespace}/{job}"));
             }
         }
-    }
-
-    fn ask(&self, expression: &str) -> Result<QueryAnswer, String> {
-        self.queries.run(&CallerHandle::default(), |query| {
-            let deadline = query.deadline.within(QUERY_MS_MAX);
-            let output = query.engine.instant(expression, wall_ms(), query.limits, deadline);
-            let answer = QueryAnswer::from_output(output.map_err(|why| why.to_string())?)?;
-            Ok(QueryAnswer {
-                partial_reason: strobe_rules::rule_state::PartialReason::of(
-                    query.engine.store().warnings(),
-                ),
-                ..answer
-            })
-        })
     }
 }
 

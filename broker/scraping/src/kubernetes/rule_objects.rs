@@ -2,17 +2,29 @@
 
 use super::settings::{KubeSettings, NamespaceTrust};
 use super::watch::{ResourceWatch, WatchedResource, spec_of};
+use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use strobe_broker_base::system::threads::lock;
 use strobe_formats::regex_budget::PatternCosts;
-use strobe_rules::rule_file::{RuleConfinement, resource_pattern_costs, rule_file_of_resource};
-use strobe_scrape::kubernetes::monitor::CONFINED_INTERVAL_MS_MIN;
 use strobe_scrape::kubernetes::object::KubeObject;
 
 /// The objects of all namespaces.
 pub(crate) struct RuleObjects {
     sources: Vec<RuleSource>,
+    reader: &'static dyn RuleSpecReader,
+}
+
+/// Reads the `spec` of an object. Alerting provides it, since scraping knows nothing of rules.
+pub trait RuleSpecReader: Sync {
+    /// Returns what the regular expressions of its rules cost.
+    fn pattern_costs(&self, spec: &Value) -> PatternCosts;
+
+    /// Returns its rule file, whose rules see only the namespace `confined_to`, if that is given.
+    ///
+    /// # Errors
+    /// A sentence on why the object gives none.
+    fn rule_file(&self, spec: &Value, confined_to: Option<&str>) -> Result<String, String>;
 }
 
 /// The rule files that should be stored.
@@ -41,7 +53,7 @@ struct TranslatedRules {
 
 impl RuleObjects {
     /// Starts the watches.
-    pub(crate) fn start(settings: &KubeSettings) -> Self {
+    pub(crate) fn start(settings: &KubeSettings, reader: &'static dyn RuleSpecReader) -> Self {
         let source = |(namespace, trust): (&String, &NamespaceTrust)| RuleSource {
             watch: ResourceWatch::shared(WatchedResource::definitions(
                 settings.server(),
@@ -53,7 +65,7 @@ impl RuleObjects {
             pattern_bytes_max: settings.pattern_bytes_max(*trust),
             translated: BTreeMap::new(),
         };
-        Self { sources: settings.namespaces.iter().map(source).collect() }
+        Self { sources: settings.namespaces.iter().map(source).collect(), reader }
     }
 
     /// Translates the objects that have changed. Adds a sentence to `problems` for each that is not in force.
@@ -73,7 +85,7 @@ impl RuleObjects {
             let objects = state.objects.clone();
             drop(state);
 
-            source.translate(&objects);
+            source.translate(&objects, self.reader);
             source.add_files(&mut wanted, problems);
         }
         wanted
@@ -89,11 +101,12 @@ impl WantedRuleFiles {
 }
 
 impl RuleSource {
-    fn translate(&mut self, objects: &BTreeMap<Box<str>, Arc<KubeObject>>) {
-        let confinement = (self.trust == NamespaceTrust::Confined).then_some(RuleConfinement {
-            namespace: &self.namespace,
-            interval_ms_min: CONFINED_INTERVAL_MS_MIN,
-        });
+    fn translate(
+        &mut self,
+        objects: &BTreeMap<Box<str>, Arc<KubeObject>>,
+        reader: &dyn RuleSpecReader,
+    ) {
+        let confinement = (self.trust == NamespaceTrust::Confined).then_some(&*self.namespace);
         let is_current = |known: &TranslatedRules, object| Arc::ptr_eq(&known.object, object);
         let has_changed = self.translated.len() != objects.len()
             || !self
@@ -120,14 +133,14 @@ impl RuleSource {
             let mut patterns = PatternCosts::default();
             let mut total = PatternCosts::default();
             if confinement.is_some() {
-                patterns = resource_pattern_costs(&spec);
+                patterns = reader.pattern_costs(&spec);
                 total.merge(&patterns);
                 self.translated.values().for_each(|other| total.merge(&other.patterns));
             }
 
             let text = match total.excess("this namespace's rules", self.pattern_bytes_max) {
                 Some(why) => Err(why),
-                None => rule_file_of_resource(&spec, confinement).map_err(|why| why.to_string()),
+                None => reader.rule_file(&spec, confinement),
             };
             if text.is_err() {
                 patterns = before.map(|before| before.patterns).unwrap_or_default();

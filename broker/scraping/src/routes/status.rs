@@ -8,7 +8,7 @@ use strobe_broker_base::http::response::success;
 use strobe_broker_base::http::time::go_time;
 use strobe_broker_base::system::clock::wall_ms;
 use strobe_broker_base::system::threads::lock;
-use strobe_rules::duration::format_ms;
+use strobe_config::duration::format_ms;
 use strobe_wire::message::ApiResponse;
 
 pub(super) fn config(call: &ServiceCall<'_, ScrapeService>) -> Result<ApiResponse, ServiceError> {

@@ -13,8 +13,8 @@ use strobe_broker_base::http::param::RouteParam;
 use strobe_broker_base::http::response;
 use strobe_broker_base::http::time::go_time;
 use strobe_broker_base::system::threads::lock;
+use strobe_config::duration::format_ms;
 use strobe_promql::LabelScope;
-use strobe_rules::duration::format_ms;
 use strobe_wire::message::ApiResponse;
 
 pub(super) const PARAMS: &[RouteParam] = &[

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use strobe_rules::labels::LabelSet;
+use strobe_config::labels::LabelSet;
 use strobe_scrape::exposition::MetricMetadata;
 
 #[derive(Clone, Default, Serialize, Deserialize, JsonSchema)]

@@ -3,7 +3,7 @@
 use crate::ScrapeService;
 use crate::kubernetes::monitors::MonitorJobs;
 use crate::kubernetes::pod_states::{PodStates, RefusedObject};
-use crate::kubernetes::rule_objects::RuleObjects;
+use crate::kubernetes::rule_objects::{RuleObjects, RuleSpecReader};
 use crate::plan::{JobOrigin, PlannedJob};
 use std::sync::Arc;
 use strobe_broker_base::system::clock::monotonic;
@@ -18,9 +18,9 @@ pub(super) struct JobGenerator {
 }
 
 impl JobGenerator {
-    pub(super) fn new(service: Arc<ScrapeService>) -> Self {
+    pub(super) fn new(service: Arc<ScrapeService>, reader: &'static dyn RuleSpecReader) -> Self {
         let monitors = MonitorJobs::start(&service.kubernetes);
-        let rules = RuleObjects::start(&service.kubernetes);
+        let rules = RuleObjects::start(&service.kubernetes, reader);
         Self { service, monitors, rules, pod_states: None }
     }
 

@@ -8,6 +8,7 @@ mod workers;
 use super::ScrapeService;
 use super::discovery::TargetSources;
 use super::plan::{JobOrigin, PlannedJob};
+use crate::kubernetes::rule_objects::RuleSpecReader;
 use generated::JobGenerator;
 use roster::RosterSurvey;
 use scheduler::ScrapeScheduler;
@@ -19,7 +20,11 @@ use strobe_broker_base::system::error::BrokerError;
 use strobe_broker_base::system::threads::lock;
 
 /// Starts the threads that discover and scrape targets.
-pub fn start(parts: &BrokerParts, service: &Arc<ScrapeService>) -> Result<(), BrokerError> {
+pub fn start(
+    parts: &BrokerParts,
+    service: &Arc<ScrapeService>,
+    rule_reader: &'static dyn RuleSpecReader,
+) -> Result<(), BrokerError> {
     let mut survey = RosterSurvey::new(Arc::clone(service), Arc::clone(&parts.plane));
     parts.threads.repeat("strobe-scrapers", move || survey.turn())?;
 
@@ -29,7 +34,7 @@ pub fn start(parts: &BrokerParts, service: &Arc<ScrapeService>) -> Result<(), Br
     service.reload().map_err(|why| BrokerError::Agreed(why.to_string()))?;
 
     if service.kubernetes.is_enabled() {
-        let mut generator = JobGenerator::new(Arc::clone(service));
+        let mut generator = JobGenerator::new(Arc::clone(service), rule_reader);
         parts.threads.repeat("strobe-monitors", move || {
             generator.turn();
             DISCOVER_EVERY

@@ -1,7 +1,6 @@
 //! Finds the region and the keys where AWS's own clients look for them.
 
 use super::aws_signature::AwsKeys;
-use super::variable;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use strobe_broker_base::storage::bucket::keys::connect;
@@ -115,6 +114,10 @@ fn region_of_profile() -> Option<String> {
         let (_, value) = line.split_once('=').filter(|(key, _)| key.trim() == "region")?;
         value.split_whitespace().next().map(str::to_owned)
     })
+}
+
+pub(super) fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
 const SHARED_FILE: &str = "AWS_SHARED_CREDENTIALS_FILE";

@@ -5,6 +5,7 @@ mod aws_signature;
 mod ec2;
 
 use super::client::{BodyLimit, ConfiguredClient, KeptConnection, OutgoingRequest};
+use aws_account::variable;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::Value;
@@ -12,7 +13,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use strobe_broker_base::http::client::RequestError;
 use strobe_broker_base::system::clock::monotonic;
-use strobe_rules::channels::HttpSettings;
+use strobe_config::http_settings::HttpSettings;
 use strobe_scrape::groups::TargetGroup;
 use strobe_scrape::services::consul::{AGENT_PATH, ConsulDiscovery};
 use strobe_scrape::services::docker::{DockerDiscovery, NETWORKS_PATH};
@@ -162,10 +163,6 @@ fn with_environment(configured: &ConsulDiscovery) -> Result<ConsulDiscovery, Str
         }
     }
     Ok(consul)
-}
-
-fn variable(name: &str) -> Option<String> {
-    std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);

@@ -1,7 +1,7 @@
 //! What both line protocols produce.
 
-use super::influx::TextPoint;
 use crate::remote_write::builder::MessageBuilder;
+use strobe_wire::logs::LogLabel;
 
 /// The samples of some lines, and what was left out.
 #[derive(Debug)]
@@ -14,6 +14,16 @@ pub struct DecodedLines {
     pub doubtful: MessageBuilder,
     /// The Influx points that have a string, for which a series has no place.
     pub texts: Vec<TextPoint>,
+}
+
+/// A point that has a string.
+#[derive(Debug)]
+pub struct TextPoint {
+    pub measurement: String,
+    pub tags: Vec<LogLabel>,
+    pub time_ns: i64,
+    /// All its fields, as logfmt.
+    pub fields: String,
 }
 
 impl DecodedLines {

@@ -5,7 +5,7 @@
 
 #![deny(clippy::indexing_slicing)]
 
-use super::decoded::{DecodedLines, without_byte_order_mark};
+use super::decoded::{DecodedLines, TextPoint, without_byte_order_mark};
 use super::recent_points::RecentPoints;
 use crate::remote_write::builder::ExpansionError;
 use crate::remote_write::{METRIC_NAME, WrittenLabel, WrittenSample, put_labels};
@@ -49,16 +49,6 @@ enum PointDoubt {
     Values,
     /// Another point that was given the same slot, even if its values are equal.
     Slot,
-}
-
-/// A point that has a string.
-#[derive(Debug)]
-pub struct TextPoint {
-    pub measurement: String,
-    pub tags: Vec<LogLabel>,
-    pub time_ns: i64,
-    /// All its fields, as logfmt.
-    pub fields: String,
 }
 
 /// The last values of the fields that a request may have more than once, by a hash of series, time and name.

@@ -6,7 +6,7 @@ pub mod influx;
 pub mod influx_writer;
 mod recent_points;
 
-pub use decoded::DecodedLines;
+pub use decoded::{DecodedLines, TextPoint};
 pub use recent_points::RecentPoints;
 
 #[cfg(test)]

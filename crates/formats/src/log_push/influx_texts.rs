@@ -3,7 +3,7 @@
 use super::attributes::label_name;
 use super::keys::EntryIdentity;
 use super::{PushCollector, PushError, SERVICE_NAME};
-use crate::line_metrics::influx::TextPoint;
+use crate::line_metrics::TextPoint;
 use strobe_wire::logs::{LogEntry, LogLabel};
 
 /// Adds a line for each point.

@@ -23,7 +23,7 @@ use collisions::{CollisionTable, PointTrace, SAME_TIME, hash_numbers, hash_texts
 use names::unit_name;
 use points::{KINDS, NO_RECORDED_VALUE, PointKind, PointValues};
 use series::{add_point, borrowed, trace_of};
-use start_times::{PROCESS_LABEL, earliest_start_ns};
+use start_times::{CUMULATIVE, PROCESS_LABEL, earliest_start_ns};
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, SERIES_LABELS_MAX};
@@ -648,5 +648,4 @@ const REMOVED_KINDS: [(u64, &str); 3] = [(4, "intGauge"), (6, "intSum"), (8, "in
 /// As Docker shows it, and as it names the host within a container.
 const SHORT_CONTAINER_ID_BYTES: usize = 12;
 const DELTA: u64 = 1;
-const CUMULATIVE: u64 = 2;
 const INFO_INTERVAL_MS: i64 = 150_000;

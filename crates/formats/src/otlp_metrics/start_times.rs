@@ -61,7 +61,7 @@ pub(super) fn earliest_start_ns(resource: &OtlpMessage<'_>) -> Result<Option<u64
             for kind in &KINDS {
                 let data = metric.message(kind.number, kind.name)?;
                 if kind.name == "gauge"
-                    || data.integer(2, "aggregationTemporality").ok() != Some(super::CUMULATIVE)
+                    || data.integer(2, "aggregationTemporality").ok() != Some(CUMULATIVE)
                 {
                     continue;
                 }
@@ -79,6 +79,7 @@ pub(super) fn earliest_start_ns(resource: &OtlpMessage<'_>) -> Result<Option<u64
 
 /// Has the start time of a process, in milliseconds.
 pub(super) const PROCESS_LABEL: &str = "strobe_process";
+pub(super) const CUMULATIVE: u64 = 2;
 
 #[cfg(test)]
 mod tests {

@@ -1,6 +1,6 @@
 //! Builds remote-write 1.0 messages. Every other way in which samples are pushed is translated into those.
 
-use super::{WrittenLabel, WrittenSample, put_labels};
+use super::{RawSeries, WrittenLabel, WrittenSample, put_labels, visit_raw_series};
 use crate::native_histogram::{BucketScale, HistogramPart, PART_LABEL, TimedHistogram};
 use crate::protobuf::{put_bytes, put_double, put_int64};
 use std::collections::BTreeMap;
@@ -114,6 +114,23 @@ impl MessageBuilder {
     pub(crate) fn spend(&mut self, bytes: usize) -> Result<(), ExpansionError> {
         self.room_bytes = self.room_bytes.saturating_sub(bytes);
         if self.room_bytes == 0 { Err(ExpansionError) } else { Ok(()) }
+    }
+
+    /// Removes the series that `is_kept` rejects.
+    ///
+    /// # Panics
+    /// Never, since it has encoded the messages itself.
+    pub fn retain(&mut self, mut is_kept: impl FnMut(RawSeries<'_>) -> bool) {
+        for message in self.full.iter_mut().chain([&mut self.current]) {
+            let visited = visit_raw_series(&std::mem::take(message), |series| {
+                if is_kept(series) {
+                    series.put(message);
+                }
+                Ok(())
+            });
+            visited.expect("the builder's messages are well-formed");
+        }
+        self.full.retain(|message| !message.is_empty());
     }
 
     /// Returns the messages that have no more room.

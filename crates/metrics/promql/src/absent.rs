@@ -1,8 +1,10 @@
 //! The series that `absent` and `absent_over_time` make up for one that is missing.
 
 use crate::error::QueryError;
+use crate::series_labels::NAME;
+use crate::step_values::ABSENT;
 use crate::syntax::{matchers, without_parens};
-use crate::value::{ABSENT, NAME, SeriesLabels, StepSeries, Vector, drop_empty};
+use crate::value::{SeriesLabels, StepSeries, Vector, drop_empty};
 use promql_parser::parser::Expr;
 use strobe_store::MatchOp;
 

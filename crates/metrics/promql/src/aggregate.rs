@@ -5,8 +5,9 @@ use crate::deadline::WorkMeter;
 use crate::error::QueryError;
 pub(crate) use crate::fold::{Aggregation, fold};
 use crate::memory::HeldBytes;
-use crate::step_values::{StepValues, spanning};
-use crate::value::{ABSENT, SeriesLabels, StepSeries, Vector, drop_empty, is_absent, number};
+use crate::step_values::{ABSENT, StepValues, is_absent, spanning};
+use crate::value::sort_by_labels;
+use crate::value::{SeriesLabels, StepSeries, Vector, drop_empty, number};
 use foldhash::{HashMap, HashMapExt};
 use promql_parser::parser::LabelModifier;
 use std::cmp::Ordering;
@@ -97,7 +98,7 @@ pub(crate) fn fold_equal_labels(
     mut vector: Vector,
     meter: &WorkMeter<'_>,
 ) -> Result<Vector, QueryError> {
-    vector.sort_by(|a, b| a.labels.cmp(&b.labels));
+    sort_by_labels(&mut vector);
     let mut value_count = 0;
     let folded = vector.chunk_by(|a, b| a.labels == b.labels).map(|equal| {
         let members = Vec::from_iter(equal.iter().map(|series| series.values.as_slice()));

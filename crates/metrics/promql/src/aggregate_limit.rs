@@ -2,8 +2,8 @@
 
 use crate::aggregate::{group_labels, k_as_count};
 use crate::error::QueryError;
-use crate::step_values::StepValues;
-use crate::value::{ABSENT, SeriesLabels, Vector, count, drop_empty};
+use crate::step_values::{ABSENT, StepValues};
+use crate::value::{SeriesLabels, Vector, count, drop_empty};
 use promql_parser::parser::LabelModifier;
 use std::collections::HashMap;
 use xxhash_rust::xxh64::Xxh64;

@@ -20,9 +20,11 @@ use crate::range_functions::RangeOutput;
 use crate::read_plan::ScannedColumn;
 use crate::reduce::{LeafReduction, StepReducer};
 use crate::selector::ScanPosition;
+use crate::series_labels::NAME;
 use crate::step_values::spanning;
 use crate::syntax::{matchers, millis, without_parens};
-use crate::value::{NAME, SeriesLabels, StepGrid, StepSeries, Vector, drop_names};
+use crate::value::sort_by_labels;
+use crate::value::{SeriesLabels, StepGrid, StepSeries, Vector, drop_names};
 use foldhash::{HashMap, HashMapExt, HashSet, HashSetExt};
 use promql_parser::parser::{AggregateExpr, Expr, LabelModifier, VectorSelector};
 use strobe_store::scan_threads::ScanThreads;
@@ -91,7 +93,7 @@ impl Evaluation<'_> {
         let aggregated = self.join_pieces(&matchers, &leaf, Some(&grouping), |piece| {
             // Groups are numbered in the order of the store's parts, which should not show in the answer.
             let mut vector = self.aggregate_piece(piece, operation)?;
-            vector.sort_by(|a, b| a.labels.cmp(&b.labels));
+            sort_by_labels(&mut vector);
             Ok(vector)
         })?;
         if let Some(name) =

@@ -7,8 +7,9 @@
 use crate::deadline::WorkMeter;
 use crate::error::QueryError;
 use crate::memory::HeldBytes;
-use crate::step_values::{StepValues, spanning};
-use crate::value::{ABSENT, NAME, SeriesLabels, StepSeries, Vector, drop_empty, is_absent};
+use crate::series_labels::NAME;
+use crate::step_values::{ABSENT, StepValues, is_absent, spanning};
+use crate::value::{SeriesLabels, StepSeries, Vector, drop_empty};
 use foldhash::fast::RandomState;
 use foldhash::{HashMap, HashMapExt};
 use promql_parser::parser::token::{

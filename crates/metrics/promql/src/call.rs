@@ -7,8 +7,9 @@ use crate::error::QueryError;
 use crate::functions::InstantFunction;
 use crate::range_functions::{RangeFunction, RangeOutput};
 use crate::reduce::StepReducer;
+use crate::step_values::ABSENT;
 use crate::syntax::millis;
-use crate::value::{ABSENT, ExpressionValue, StepGrid, Vector, drop_names};
+use crate::value::{ExpressionValue, StepGrid, Vector, drop_names};
 use promql_parser::parser::value::ValueType;
 use promql_parser::parser::{Call, Expr};
 

@@ -9,7 +9,8 @@ use crate::memory::HeldBytes;
 use crate::pieces::LeafPiece;
 use crate::read_plan::{ReadPlan, ScannedColumn};
 use crate::reduce::without_stale;
-use crate::value::{RawSeries, SeriesLabels, StepSeries, Vector, is_absent};
+use crate::step_values::is_absent;
+use crate::value::{RawSeries, SeriesLabels, StepSeries, Vector};
 use crate::windows::WindowBounds;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use strobe_store::{RollupRow, SelectedPart};
@@ -232,7 +233,7 @@ mod tests {
         assert_eq!(first, raw(&[1, 2, 3, 5, 9], &[1.0, 20.0, 3.0, 5.0, 90.0]));
 
         // The first source's markers come at and after the second's sample. The second's own marker ends the series.
-        let stale = crate::value::ABSENT;
+        let stale = crate::step_values::ABSENT;
         let mut first = raw(&[1, 2, 3], &[1.0, stale, stale]);
         merge(&mut first, &raw(&[2, 4], &[20.0, stale]));
         assert_eq!(first.times, [1, 2, 4]);

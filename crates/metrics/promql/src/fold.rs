@@ -3,8 +3,7 @@
 use crate::deadline::WorkMeter;
 use crate::error::QueryError;
 use crate::statistics::{CompensatedSum, mean, quantile};
-use crate::step_values::{StepSlice, StepValues, spanning};
-use crate::value::{ABSENT, is_absent};
+use crate::step_values::{ABSENT, StepSlice, StepValues, is_absent, spanning};
 use crate::version::PromQlVersion;
 use promql_parser::parser::token::{
     T_AVG, T_BOTTOMK, T_COUNT, T_GROUP, T_MAX, T_MIN, T_QUANTILE, T_STDDEV, T_STDVAR, T_SUM,

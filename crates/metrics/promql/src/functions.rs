@@ -14,9 +14,9 @@ use crate::label_order::sort_by_label;
 use crate::native_histograms::{self as native, HistogramOperand};
 use crate::operators::{LabelReplacement, sort_by_value};
 use crate::reduce::StepReducer;
-use crate::value::{
-    ABSENT, ExpressionValue, NAME, SeriesLabels, StepSeries, is_absent, map_samples,
-};
+use crate::series_labels::NAME;
+use crate::step_values::{ABSENT, is_absent};
+use crate::value::{ExpressionValue, SeriesLabels, StepSeries, map_samples};
 use MetricName::{Dropped, Kept};
 use promql_parser::parser::Expr;
 use promql_parser::parser::value::ValueType;

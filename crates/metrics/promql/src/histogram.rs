@@ -1,8 +1,8 @@
 //! Quantiles and fractions of classic histograms, whose buckets are series with an `le` label.
 
 use crate::native_histograms::fraction;
-use crate::step_values::{StepValues, spanning};
-use crate::value::{ABSENT, SeriesLabels, StepSeries, Vector, drop_empty, is_absent};
+use crate::step_values::{ABSENT, StepValues, is_absent, spanning};
+use crate::value::{SeriesLabels, StepSeries, Vector, drop_empty};
 use std::collections::HashMap;
 use std::ops::Range;
 use strobe_formats::native_histogram::{BucketScale, HistogramBucket, NativeHistogram};

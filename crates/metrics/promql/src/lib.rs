@@ -82,6 +82,7 @@ mod rollups;
 mod selections;
 mod selector;
 mod shortage;
+mod tier;
 
 // Queries that are asked repeatedly.
 mod result_cache;
@@ -108,9 +109,9 @@ pub use patterns::{query_pattern_excess, query_patterns};
 pub use peers::{PeerSelection, PeerSelector, PeerStores};
 pub use scope::LabelScope;
 pub use selections::{QuerySelection, query_selections};
-pub use series_labels::SeriesLabels;
+pub use series_labels::{NAME, SeriesLabels};
 pub use shortage::MemoryShortage;
 pub use standing::StandingQuery;
 pub use syntax::operands;
-pub use value::{NAME, RawSeries, Sample, number};
+pub use value::{RawSeries, Sample, number};
 pub use version::PromQlVersion;

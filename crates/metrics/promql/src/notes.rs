@@ -1,6 +1,6 @@
 //! Remarks on a result that is complete but may surprise the user: Prometheus' "infos".
 
-use crate::read_plan::Tier;
+use crate::tier::Tier;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

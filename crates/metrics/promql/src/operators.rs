@@ -13,8 +13,8 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 
 pub use crate::statistics::quantile;
-pub use crate::step_values::StepValues;
-pub use crate::value::{ABSENT, ExpressionValue, StepSeries, count, is_absent};
+pub use crate::step_values::{ABSENT, StepValues, is_absent};
+pub use crate::value::{ExpressionValue, StepSeries, count};
 
 /// Applies operators within a deadline and a memory budget.
 #[derive(Debug)]

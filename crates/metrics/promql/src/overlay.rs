@@ -4,7 +4,8 @@
 //! broker what has to be known even while its disk takes nothing. Peers are not asked for such a metric.
 
 use crate::error::QueryError;
-use crate::value::{NAME, Sample, SeriesLabels};
+use crate::series_labels::NAME;
+use crate::value::{Sample, SeriesLabels};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use strobe_store::{CompiledMatcher, LOOKBACK_MS, LabelMatcher, MatchOp, TimeRange};

@@ -5,8 +5,10 @@ use crate::error::QueryError;
 use crate::memory::HeldBytes;
 use crate::overlay::SeriesOverlay;
 use crate::reduce::{CleanColumn, LeafReduction, without_stale};
+use crate::series_labels::NAME;
 use crate::syntax;
-use crate::value::{NAME, RawSeries, StepSeries, Vector};
+use crate::value::sort_by_labels;
+use crate::value::{RawSeries, StepSeries, Vector};
 use crate::windows::WindowBounds;
 use promql_parser::label::MatchOp;
 use promql_parser::parser::VectorSelector;
@@ -52,7 +54,7 @@ impl Evaluation<'_> {
             }
             self.meter.check_vector_size(value_count)
         })?;
-        found.sort_by(|a, b| a.labels.cmp(&b.labels));
+        sort_by_labels(&mut found);
         Ok(Some(found))
     }
 

@@ -11,7 +11,8 @@
 //! - of two series with equal labels one is used, where PromQL would fail the whole query.
 
 use crate::scope::LabelScope;
-use crate::value::{NAME, SeriesLabels, Vector};
+use crate::series_labels::NAME;
+use crate::value::{SeriesLabels, Vector};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

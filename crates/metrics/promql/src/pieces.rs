@@ -10,10 +10,11 @@
 use crate::context::Evaluation;
 use crate::error::QueryError;
 use crate::pushdown::PartialAggregation;
-use crate::read_plan::{ReadPlan, Tier, TierChoice};
+use crate::read_plan::{ReadPlan, TierChoice};
 use crate::reduce::LeafReduction;
 use crate::runs::EvaluatedRun;
 use crate::selector::{HistogramParts, Selection};
+use crate::tier::Tier;
 use crate::value::Vector;
 use std::ops::Range;
 use strobe_store::{LabelMatcher, SelectedPart, WholeFrom};

@@ -471,7 +471,8 @@ fn pairs(values: &[f64]) -> impl Iterator<Item = (f64, f64)> {
 mod tests {
     use super::*;
     use crate::deadline::{Deadline, WorkMeter};
-    use crate::value::{StepGrid, is_absent};
+    use crate::step_values::is_absent;
+    use crate::value::StepGrid;
     use crate::windows::{LeafTiming, WindowBounds};
 
     fn named(name: &str) -> RangeFunction {

@@ -11,21 +11,13 @@ use crate::options::ReadOptions;
 use crate::range_functions::RollupUse;
 use crate::reduce::{LeafReduction, StepReducer};
 use crate::rollups::{RollupWindow, RowTimeline};
-use crate::step_values::StepValues;
+use crate::step_values::{ABSENT, StepValues, is_absent};
 use crate::summaries::SummaryUse;
-use crate::value::{ABSENT, StepGrid, is_absent, seconds};
+use crate::tier::{HOUR_MS, MINUTE_MS, Tier};
+use crate::value::{StepGrid, seconds};
 use crate::windows::WindowBounds;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use strobe_store::{PageDepth, RollupRow, StoreError, TimeRange, WholeFrom};
-
-/// A resolution at which samples are stored, the finest first.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
-pub(crate) enum Tier {
-    #[default]
-    Raw,
-    Minutes,
-    Hours,
-}
 
 /// What a scan yields for one series.
 #[derive(Clone, Copy, Debug)]
@@ -69,17 +61,6 @@ pub(crate) struct TierChoice {
     coarsest: Tier,
     /// Whether the caller wants minutes wherever there are any.
     prefers_minutes: bool,
-}
-
-impl Tier {
-    /// Returns the length of a rollup's rows.
-    pub(crate) fn step_ms(self) -> Option<i64> {
-        match self {
-            Self::Raw => None,
-            Self::Minutes => Some(MINUTE_MS),
-            Self::Hours => Some(HOUR_MS),
-        }
-    }
 }
 
 impl ReadPlan {
@@ -286,8 +267,6 @@ fn lies_on_minutes(leaf: &LeafReduction) -> bool {
     times.iter().all(|ms| ms % MINUTE_MS == 0)
 }
 
-const MINUTE_MS: i64 = 60_000;
-const HOUR_MS: i64 = 60 * MINUTE_MS;
 /// A shorter range has too few rows. Where there are no minutes, hours stand in for them all the same.
 const MINUTES_SPAN_MS_MIN: i64 = 2 * HOUR_MS;
 const HOURS_SPAN_MS_MIN: i64 = 12 * HOUR_MS;

@@ -6,8 +6,8 @@
 use crate::deadline::WorkMeter;
 use crate::error::QueryError;
 use crate::range_functions::RangeFunction;
-use crate::step_values::StepValues;
-use crate::value::{ABSENT, is_absent, seconds};
+use crate::step_values::{ABSENT, StepValues, is_absent};
+use crate::value::seconds;
 use crate::windows::{LeafTiming, SampleWindow, SeriesWindows, WindowBounds};
 use std::ops::Range;
 use strobe_store::{LOOKBACK_MS, TimeRange};

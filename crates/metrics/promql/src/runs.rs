@@ -8,6 +8,7 @@ use crate::error::{QueryError, VALUE_COUNT, check_value_count};
 use crate::memory::HeldBytes;
 use crate::step_values::spanning;
 use crate::syntax::operands;
+use crate::value::sort_by_labels;
 use crate::value::{ExpressionValue, RawSeries, SeriesLabels, StepGrid, StepSeries, Vector};
 use promql_parser::parser::Expr;
 use std::ops::Range;
@@ -140,7 +141,7 @@ impl Evaluation<'_> {
         run.vector.iter_mut().for_each(|series| series.values.first_step += run.steps.start);
         joined.append(&mut run.vector);
 
-        joined.sort_by(|a, b| a.labels.cmp(&b.labels));
+        sort_by_labels(joined);
 
         // A series also gets the steps between its runs, which may be far more than it has.
         let equal = joined.chunk_by(|a, b| a.labels == b.labels);

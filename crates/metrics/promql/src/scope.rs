@@ -5,8 +5,7 @@
 
 use crate::error::QueryError;
 use crate::scope_text::{read_matchers, write_matchers};
-use crate::series_labels::SeriesLabels;
-use crate::value::NAME;
+use crate::series_labels::{NAME, SeriesLabels};
 use regex::Regex;
 use std::borrow::Cow;
 use std::fmt;

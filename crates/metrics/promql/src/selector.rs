@@ -8,11 +8,14 @@ use crate::error::QueryError;
 use crate::memory::HeldBytes;
 use crate::peers::PeerSelection;
 use crate::pieces::LeafPiece;
-use crate::read_plan::{ReadPlan, ScannedColumn, Tier};
+use crate::read_plan::{ReadPlan, ScannedColumn};
 use crate::reduce::{CleanColumn, LeafReduction, StepReducer, without_stale};
+use crate::series_labels::NAME;
 use crate::step_values::StepValues;
 use crate::syntax;
-use crate::value::{NAME, RawSeries, SeriesLabels, StepGrid, StepSeries, Vector};
+use crate::tier::Tier;
+use crate::value::sort_by_labels;
+use crate::value::{RawSeries, SeriesLabels, StepGrid, StepSeries, Vector};
 use crate::windows::WindowBounds;
 use promql_parser::parser::VectorSelector;
 use std::borrow::Cow;
@@ -231,7 +234,7 @@ impl Evaluation<'_> {
             })?;
 
         // Sorting brings series with equal labels together. They are rare, so the scan above assumes none.
-        found.sort_by(|a, b| a.labels.cmp(&b.labels));
+        sort_by_labels(&mut found);
         let equal = found.array_windows().filter(|[a, b]| a.labels == b.labels);
         let repeated: BTreeSet<SeriesLabels> = equal.map(|[a, _]| a.labels.clone()).collect();
         found.retain(|series| !series.values.stored.is_empty());
@@ -239,7 +242,7 @@ impl Evaluation<'_> {
             // Reduced values cannot be merged, so the samples are read again and merged first.
             found.retain(|series| !repeated.contains(&series.labels));
             found.extend(self.scan_merged(piece, &repeated)?);
-            found.sort_by(|a, b| a.labels.cmp(&b.labels));
+            sort_by_labels(&mut found);
         }
         Ok(found)
     }

@@ -7,7 +7,6 @@
 //!
 //! A length is written in ASCII, 6 bits at a time, so that the whole is a string and its parts need no validation.
 
-use crate::value::NAME;
 use std::cmp::Ordering;
 use std::fmt;
 
@@ -198,6 +197,8 @@ const DIGIT_BITS: usize = 6;
 /// Set in every digit of a length but the last.
 const MORE_DIGITS: u8 = 1 << DIGIT_BITS;
 const USUAL_PAIR_BYTES: usize = 40;
+/// The metric name's label.
+pub const NAME: &str = "__name__";
 
 #[cfg(test)]
 mod tests {

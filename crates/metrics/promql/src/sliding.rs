@@ -1,9 +1,10 @@
 //! Computes range functions so that a step costs the same whatever the length of its window.
 
 use crate::error::QueryError;
+use crate::step_values::ABSENT;
 use crate::stretch::range_seconds;
 use crate::summaries::{SampleSummary, SummaryUse};
-use crate::value::{ABSENT, Sample};
+use crate::value::Sample;
 use crate::windows::{SampleWindow, SeriesWindows, StepStretch};
 use std::ops::Range;
 
@@ -165,8 +166,9 @@ mod tests {
     use crate::deadline::{Deadline, WorkMeter};
     use crate::range_functions::RangeFunction;
     use crate::reduce::{LeafReduction, StepReducer};
+    use crate::step_values::ABSENT;
     use crate::summaries::{ChangeSummary, SampleSummary, SummaryUse};
-    use crate::value::{ABSENT, Sample, StepGrid};
+    use crate::value::{Sample, StepGrid};
     use crate::version::PromQlVersion::{V2, V3};
     use crate::windows::{LeafTiming, SampleWindow, WindowBounds};
     use proptest::prelude::*;
@@ -274,7 +276,7 @@ mod tests {
                     for (step, found) in found.unwrap_or_else(|| vec![ABSENT; 90]).into_iter().enumerate() {
                         let wanted = alone(&leaf, step, times, values);
                         let is_close = !exact.contains(&name) && (found - wanted).abs() <= 1e-12 * wanted.abs();
-                        let are_nans = [found, wanted].iter().all(|value| value.is_nan() && !crate::value::is_absent(*value));
+                        let are_nans = [found, wanted].iter().all(|value| value.is_nan() && !crate::step_values::is_absent(*value));
                         prop_assert!(found.to_bits() == wanted.to_bits() || is_close || are_nans, "{name} at {step}: {found}, not {wanted}");
                     }
                 }

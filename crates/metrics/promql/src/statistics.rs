@@ -1,6 +1,7 @@
 //! Sums, means, extremes and quantiles of numbers, with PromQL's rules for NaN and infinity.
 
-use crate::value::{count, is_absent};
+use crate::step_values::is_absent;
+use crate::value::count;
 
 /// Returns the compensated (Neumaier) sum.
 #[must_use]

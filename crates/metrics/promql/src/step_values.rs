@@ -5,7 +5,6 @@
 //! stored            a  b  -  c              first_step = 3; the gap holds ABSENT
 //! ```
 
-use crate::value::{ABSENT, is_absent};
 use std::ops::Range;
 
 /// A value for each of some consecutive steps. At all others it is [`ABSENT`].
@@ -127,3 +126,13 @@ pub(crate) fn spanning(all: impl IntoIterator<Item = Range<usize>>) -> Range<usi
     let filled = all.into_iter().filter(|steps| !steps.is_empty());
     filled.reduce(|a, b| a.start.min(b.start)..a.end.max(b.end)).unwrap_or_default()
 }
+
+/// Whether a step holds no sample (or a stored sample is a stale marker).
+#[must_use]
+#[inline]
+pub fn is_absent(value: f64) -> bool {
+    value.to_bits() == ABSENT.to_bits()
+}
+
+/// No sample at this step; Prometheus' stale marker.
+pub const ABSENT: f64 = f64::from_bits(0x7ff0_0000_0000_0002);

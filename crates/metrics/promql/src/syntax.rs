@@ -1,7 +1,7 @@
 //! Reads the nodes of promql-parser's syntax tree into the types that the evaluator works with.
 
 use crate::error::QueryError;
-use crate::value::NAME;
+use crate::series_labels::NAME;
 use promql_parser::label::MatchOp as ParsedOp;
 use promql_parser::parser::{Expr, Offset, VectorSelector};
 use std::time::Duration;

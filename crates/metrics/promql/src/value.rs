@@ -4,8 +4,9 @@
 //! [`ABSENT`], the bit pattern of a stale marker: arithmetic never makes it (it is a signalling
 //! NaN, results are quiet ones), and stale samples never get this far.
 
+use crate::series_labels::NAME;
 pub(crate) use crate::series_labels::SeriesLabels;
-use crate::step_values::StepValues;
+use crate::step_values::{StepValues, is_absent};
 use std::ops::Range;
 
 /// The steps an expression is evaluated at.
@@ -47,6 +48,11 @@ pub struct Sample {
 /// Instant vectors over all steps.
 pub(crate) type Vector = Vec<StepSeries>;
 
+/// Series with equal labels keep their order.
+pub(crate) fn sort_by_labels(vector: &mut [StepSeries]) {
+    vector.sort_by(|a, b| a.labels.cmp(&b.labels));
+}
+
 /// A value of one of PromQL's types; range vectors exist only as arguments and as final results.
 #[derive(Clone, PartialEq, Debug)]
 pub enum ExpressionValue {
@@ -56,18 +62,6 @@ pub enum ExpressionValue {
     Vector(Vector),
     /// A string literal.
     Text(String),
-}
-
-/// The metric name's label.
-pub const NAME: &str = "__name__";
-/// No sample at this step; Prometheus' stale marker.
-pub const ABSENT: f64 = f64::from_bits(0x7ff0_0000_0000_0002);
-
-/// Whether a step holds no sample (or a stored sample is a stale marker).
-#[must_use]
-#[inline]
-pub fn is_absent(value: f64) -> bool {
-    value.to_bits() == ABSENT.to_bits()
 }
 
 /// Formats a number as Prometheus does in labels: in the shortest form, never with an exponent.
@@ -196,6 +190,7 @@ pub fn count(n: usize) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::step_values::ABSENT;
 
     #[test]
     fn labels_stay_sorted_and_drop_empty_values() {

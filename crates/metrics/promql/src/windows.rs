@@ -5,8 +5,9 @@
 
 use crate::deadline::WorkMeter;
 use crate::error::QueryError;
+use crate::step_values::ABSENT;
 use crate::stretch::{WindowCoverage, WindowStretch, range_seconds};
-use crate::value::{ABSENT, StepGrid};
+use crate::value::StepGrid;
 use crate::version::PromQlVersion;
 use std::ops::Range;
 use strobe_store::TimeRange;

@@ -23,7 +23,7 @@ impl ScrapeJob {
             .and_then(parse_written_series)
             .ok_or_else(|| invalid("invalid name or labels"))?;
         bound.normalize(&mut written.labels.0);
-        let mut labels = LabelSet::from_iter(written.labels.0);
+        let mut labels = LabelSet::from(written.labels);
 
         // Rules and limits see a native histogram as one series.
         let part = labels.0.remove_entry(PART_LABEL);
@@ -50,7 +50,7 @@ impl ScrapeJob {
         let Some(mut labels) = relabel(&self.metric_relabeling, labels) else { return Ok(None) };
         self.refusal(&labels).map_or(Ok(()), |why| Err(invalid(why)))?;
         labels.0.extend(part);
-        Ok(Some(Labels(labels.0.into_iter().collect())))
+        Ok(Some(labels.into()))
     }
 
     fn refusal(&self, labels: &LabelSet) -> Option<&'static str> {

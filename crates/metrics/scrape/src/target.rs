@@ -1,9 +1,9 @@
 //! From a discovered address to the URL and labels of a target.
 
+use crate::config::is_loopback;
 use crate::config::{AlertmanagerGroup, ScrapeJob};
 use crate::relabel::relabel;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use std::net::IpAddr;
 use strobe_config::duration::{format_ms, parse_ms};
 use strobe_config::labels::LabelSet;
 use strobe_wire::schema::Labels;
@@ -72,13 +72,7 @@ impl ScrapeJob {
         let url = url_of(&labels, &address, PATH) + &self.query(&labels);
         labels.0.entry("instance".to_owned()).or_insert(address);
         labels.0.retain(|name, _| !name.starts_with("__"));
-        Ok(ScrapeTarget {
-            labels: Labels(labels.0.into_iter().collect()),
-            url,
-            interval_ms,
-            timeout_ms,
-            is_local,
-        })
+        Ok(ScrapeTarget { labels: labels.into(), url, interval_ms, timeout_ms, is_local })
     }
 
     fn query(&self, labels: &LabelSet) -> String {
@@ -129,20 +123,6 @@ impl AlertmanagerGroup {
     pub fn url_before_relabeling(&self, address: &str) -> String {
         format!("{}://{address}{}", self.scheme, self.path)
     }
-}
-
-/// Takes `HOST:PORT`.
-pub(crate) fn is_loopback(address: &str) -> bool {
-    let host = address
-        .rsplit_once(':')
-        .map_or(address, |(host, _)| host)
-        .trim_matches(['[', ']', '.'])
-        .to_ascii_lowercase();
-    host.is_empty()
-        || host.split('.').any(|part| part == "localhost")
-        || host
-            .parse()
-            .is_ok_and(|ip: IpAddr| ip.to_canonical().is_loopback() || ip.is_unspecified())
 }
 
 fn address_with_port(labels: &LabelSet) -> Result<String, TargetError> {

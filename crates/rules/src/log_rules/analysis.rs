@@ -3,6 +3,7 @@
 use super::language::is_logql_chart;
 use super::to_ms;
 use crate::labels::LabelSet;
+use crate::labels::STATISTIC_LABELS;
 use crate::rule_file::{ChartSubject, ExpressionFacts};
 use crate::yaml::{FileProblem, YamlNode};
 use strobe_logql::syntax::ast::{
@@ -306,22 +307,6 @@ pub(crate) const NEW_PATTERN: &str = "strobe_log_new_pattern";
 pub(crate) const PATTERN_LINES: &str = "strobe_log_pattern_lines_total";
 const STREAM_LINES: &str = "strobe_log_stream_lines_total";
 const STATISTICS: [&str; 3] = [NEW_PATTERN, PATTERN_LINES, STREAM_LINES];
-/// The labels that the statistics add to those of a stream.
-pub const STATISTIC_LABELS: [&str; 6] =
-    ["level", "pattern", "pattern_id", "kind", "overflow", "broker"];
-/// The labels of a stream that the counters of patterns drop, so that their number does not grow with the fleet.
-pub const HOST_LABELS: [&str; 10] = [
-    "instance",
-    "host",
-    "hostname",
-    "host_name",
-    "node",
-    "filename",
-    "pod",
-    "k8s_pod_name",
-    "container_id",
-    "service_instance_id",
-];
 const SERVICE: &str = "service_name";
 const SOURCES_MAX: usize = 4;
 

@@ -20,7 +20,6 @@ mod watch;
 #[cfg(test)]
 mod tests;
 
-pub use analysis::{HOST_LABELS, STATISTIC_LABELS};
 pub use excerpt::{ExcerptLine, LINES_ANNOTATION, LINK_ANNOTATION, LogExcerpt, printable};
 pub use language::{is_logql_chart, is_lokis, mark_as_lokis};
 pub use owners::lines_outside;

@@ -1,8 +1,8 @@
 //! What and where, for a title: `DiskFull on db-1`.
 
-use super::summary::{first_of, one_line};
+use super::markup::TextLimit;
 use crate::alert::ReportedAlert;
-use crate::labels::ALERT_NAME;
+use crate::labels::{ALERT_NAME, LabelSet};
 use std::collections::{BTreeSet, HashSet};
 
 /// Names the alerts and their places. Where there are too many to name, it adds labels that all of them share.
@@ -76,6 +76,15 @@ fn name_some(names: &[&str]) -> String {
     }
 }
 
+pub(super) fn first_of<'a>(labels: &'a LabelSet, names: &[&str]) -> &'a str {
+    names.iter().map(|name| labels.value(name).trim()).find(|value| !value.is_empty()).unwrap_or("")
+}
+
+pub(super) fn one_line(text: &str) -> String {
+    let words = text.split(|next: char| next.is_whitespace() || next.is_control());
+    TITLE_LIMIT.cut(&words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" "))
+}
+
 pub(super) const PLACE_LABELS: [&str; 6] =
     ["host", "pod", "node", "agent_host", "instance", "broker"];
 /// Nearly all alerts of one rule share these, so they point to no cause.
@@ -85,3 +94,4 @@ const LOCATION_LABELS: [&str; 9] =
     ["rack", "room", "zone", "site", "dc", "datacenter", "location", "region", "cluster"];
 const NAMES_MAX: usize = 3;
 const SHARED_LABELS_MAX: usize = 2;
+pub(super) const TITLE_LIMIT: TextLimit = TextLimit::Chars(240);

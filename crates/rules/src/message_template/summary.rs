@@ -6,10 +6,12 @@
 use super::authors::AnnotationAuthors;
 use super::data::MessageInput;
 use super::markup::{NamedLink, TextLimit};
-use super::subject::{PLACE_LABELS, place_of, recovery_of, subject_of};
+use super::subject::{
+    PLACE_LABELS, TITLE_LIMIT, first_of, one_line, place_of, recovery_of, subject_of,
+};
 use crate::alert::ReportedAlert;
 use crate::go_template::go_time::GoTime;
-use crate::labels::{ALERT_NAME, LabelSet};
+use crate::labels::ALERT_NAME;
 use crate::log_rules::{LINES_ANNOTATION, LINK_ANNOTATION, LOG_LINES_MAX};
 use crate::notification::{AlertCause, Notification, NotificationContext};
 use crate::rule_template::{MarkedText, TextPiece};
@@ -316,10 +318,6 @@ fn logs_url_of(alert: &ReportedAlert) -> &str {
     alert.annotations.value(LINK_ANNOTATION)
 }
 
-pub(super) fn first_of<'a>(labels: &'a LabelSet, names: &[&str]) -> &'a str {
-    names.iter().map(|name| labels.value(name).trim()).find(|value| !value.is_empty()).unwrap_or("")
-}
-
 fn severity_rank(alert: &ReportedAlert) -> u8 {
     match alert.labels.value("severity") {
         "critical" | "page" => 0,
@@ -329,16 +327,10 @@ fn severity_rank(alert: &ReportedAlert) -> u8 {
     }
 }
 
-pub(super) fn one_line(text: &str) -> String {
-    let words = text.split(|next: char| next.is_whitespace() || next.is_control());
-    TITLE_LIMIT.cut(&words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" "))
-}
-
 pub(super) const CAUSE_HEADING: &str = "Likely cause:";
 const SUMMARY_NAMES: &[&str] = &["summary"];
 const DESCRIPTION_NAMES: &[&str] = &["description", "message"];
 const ACTION_NAMES: &[&str] = &["action"];
 /// Of firing and of resolved alerts each. The rest is counted, and is on the page.
 const ENTRIES_MAX: usize = 25;
-const TITLE_LIMIT: TextLimit = TextLimit::Chars(240);
 const PARAGRAPH_LIMIT: TextLimit = TextLimit::Chars(2000);

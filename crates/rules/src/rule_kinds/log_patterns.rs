@@ -6,7 +6,8 @@ use super::condition::{CompiledCondition, finite_number, parse_expression, quote
 use super::log_lines::read_levels;
 use super::metric::narrow;
 use crate::duration::format_ms;
-use crate::log_rules::analysis::{HOST_LABELS, NEW_PATTERN, PATTERN_LINES};
+use crate::labels::HOST_LABELS;
+use crate::log_rules::analysis::{NEW_PATTERN, PATTERN_LINES};
 use crate::yaml::{FileProblem, YamlNode};
 
 pub(super) fn compile_new(node: &YamlNode) -> Result<CompiledCondition, FileProblem> {

@@ -3,8 +3,8 @@
 //! One host has a fast and a slow series. They reach the cluster by different ways, so they can be on different brokers.
 
 use super::{
-    DataOutage, InheritedState, PartialRecordings, QueryAnswer, RecordedSample, RuleDataSource,
-    RuleGroupState, RuleSettings,
+    InheritedState, PartialRecordings, QueryAnswer, RecordedSample, RuleDataSource, RuleGroupState,
+    RuleSettings,
 };
 use crate::labels::LabelFingerprint;
 use crate::rehearsal::test_store::{START_MS, file_of};
@@ -15,6 +15,7 @@ use std::sync::Arc;
 use strobe_promql::{
     Deadline, NAME, QueryEngine, QueryLimits, ReadOptions, Sample, SeriesLabels, SeriesOverlay,
 };
+use strobe_store::DataOutage;
 use strobe_store::Store;
 
 #[derive(Clone, Debug)]

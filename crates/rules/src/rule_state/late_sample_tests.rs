@@ -2,15 +2,14 @@
 
 #![expect(clippy::single_range_in_vec_init, reason = "a course has lists of time ranges")]
 
-use super::{
-    DataOutage, QueryAnswer, RecordedSample, RuleDataSource, RuleGroupState, RuleSettings,
-};
+use super::{QueryAnswer, RecordedSample, RuleDataSource, RuleGroupState, RuleSettings};
 use crate::alert::ReportedAlert;
 use crate::rehearsal::test_store::{START_MS, file_of};
 use std::ops::Range;
 use strobe_promql::{
     Deadline, NAME, QueryEngine, QueryLimits, ReadOptions, Sample, SeriesLabels, SeriesOverlay,
 };
+use strobe_store::DataOutage;
 use strobe_store::Store;
 use strobe_wire::schema::STALE;
 

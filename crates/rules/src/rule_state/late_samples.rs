@@ -14,13 +14,15 @@
 
 use super::active_alert::BACKLOG_MS;
 use super::data_gap::{DataGap, FAILOVER_MS, SETTLE_MS};
-use super::data_outage::{DataOutage, RESUME_MS};
+use super::data_outage::RESUME_MS;
 use super::round::{EvaluationRound, INSTANCE, labels_agree};
 use super::source::{QueryAnswer, RecordedSample};
 use crate::rule_file::RuleDefinition;
+use crate::rule_state::data_outage::range_wait_ms;
 use std::cell::OnceCell;
 use std::collections::{HashMap, HashSet};
 use strobe_promql::SeriesLabels;
+use strobe_store::DataOutage;
 
 /// Answers for one rule in one round.
 pub(super) struct LateSampleSearch<'a> {
@@ -91,7 +93,7 @@ impl<'a> LateSampleSearch<'a> {
 
         let (mut backlogs, mut holes) = (Vec::new(), Vec::new());
         for pause in pauses.into_iter().chain(late_agent) {
-            let Some(range_ms) = pause.range_wait_ms(rule) else { continue };
+            let Some(range_ms) = range_wait_ms(&pause, rule) else { continue };
             if range_ms > 0 && pause.ended_ago_ms < BACKLOG_MS + range_ms {
                 holes.push(pause.clone());
             }
@@ -141,7 +143,7 @@ impl<'a> LateSampleSearch<'a> {
         outage: DataOutage,
         trusted_from_ms: Option<i64>,
     ) -> Option<Self> {
-        let reads_samples = !rule.is_logql() && outage.range_wait_ms(rule).is_some();
+        let reads_samples = !rule.is_logql() && range_wait_ms(&outage, rule).is_some();
         reads_samples.then(|| Self {
             rule,
             backlog: Some(outage),

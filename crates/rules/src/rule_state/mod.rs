@@ -53,7 +53,7 @@ mod tests;
 mod unscraped_target_tests;
 
 pub use active_alert::ActiveAlert;
-pub use data_outage::DataOutage;
+pub use data_outage::OUTAGE_CONCERN_MS_MAX;
 pub use group::RuleGroupState;
 pub use partial_reason::PartialReason;
 pub use partial_recordings::PartialRecordings;

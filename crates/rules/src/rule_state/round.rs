@@ -3,6 +3,7 @@
 use super::source::{MissingDataPolicy, QueryAnswer, RecordedSample, RuleDataSource, RuleSettings};
 use crate::alert::ReportedAlert;
 use crate::rule_file::{AlertHolding, RuleDefinition};
+use crate::rule_state::data_outage::concerns;
 use std::collections::HashMap;
 use strobe_promql::{SeriesLabels, SeriesOwners};
 
@@ -77,7 +78,7 @@ impl EvaluationRound<'_> {
         if self.ignores_missing_data() {
             return None;
         }
-        let outage = self.source.outages().iter().find(|outage| outage.concerns(rule))?;
+        let outage = self.source.outages().iter().find(|outage| concerns(outage, rule))?;
         Some(outage.reason.clone())
     }
 

@@ -1,13 +1,13 @@
 //! What rules are evaluated with: a source of data, and the settings of the installation.
 
 use super::PartialReason;
-use super::data_outage::DataOutage;
 use super::partial_recordings::PartialRecordings;
 use crate::labels::LabelSet;
 use crate::log_rules::NO_LOGS;
 use crate::rule_file::{RecordingRules, RuleDefinition};
 use std::sync::Arc;
 use strobe_promql::{QueryOutput, SeriesLabels, SeriesOwners};
+use strobe_store::DataOutage;
 
 /// Answers the queries of rules, and keeps what they record.
 pub trait RuleDataSource {

@@ -1,14 +1,15 @@
 //! Stories of alerts. Each step gives the second, the answers to queries, and what has to be reported.
 
 use super::{
-    DataOutage, InheritedState, MissingDataPolicy, QueryAnswer, RecordedSample, RuleDataSource,
-    RuleGroupState, RuleSettings,
+    InheritedState, MissingDataPolicy, QueryAnswer, RecordedSample, RuleDataSource, RuleGroupState,
+    RuleSettings,
 };
 use crate::alert::ReportedAlert;
 use crate::labels::LabelSet;
 use crate::rule_file::{RecordingRules, RuleFile};
 use expect_test::expect;
 use strobe_promql::SeriesLabels;
+use strobe_store::DataOutage;
 
 /// Answers from a script such as `x > 9: a=10 b=12; up: a=1`, in which `a` and `b` are instances. The words
 /// `late`, `misses`, `fails`, `partial`, `full`, `retired`, `untold`, `agent` and `silenced` describe the circumstances. `a+` has a further label.

@@ -1,14 +1,13 @@
 //! Alerts while nobody scrapes one of two targets, over real queries.
 
-use super::{
-    DataOutage, QueryAnswer, RecordedSample, RuleDataSource, RuleGroupState, RuleSettings,
-};
+use super::{QueryAnswer, RecordedSample, RuleDataSource, RuleGroupState, RuleSettings};
 use crate::rehearsal::test_store::{START_MS, file_of};
 use crate::rule_file::RecordingRules;
 use std::ops::Range;
 use strobe_promql::{
     Deadline, NAME, QueryEngine, QueryLimits, ReadOptions, Sample, SeriesLabels, SeriesOverlay,
 };
+use strobe_store::DataOutage;
 use strobe_store::Store;
 
 struct ScrapedSource {

@@ -1,15 +1,16 @@
 //! A file's bytes as pieces in the archive.
 
 use crate::error::{BucketError, io_error};
-use crate::snapshot::FolderId;
 use crate::target::ArchiveTarget;
 use ring::digest::{Context, SHA256};
 use serde::{Deserialize, Serialize};
+use std::fmt;
 use std::fs::OpenOptions;
 use std::io::Write;
 use std::ops::Range;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
+use std::str::FromStr;
 use strobe_journal::cold::{PAGE_BYTES, Stub};
 
 /// Names some bytes. As text it is `DIGEST/LENGTH`.
@@ -32,6 +33,11 @@ pub(crate) struct ContentHasher {
     context: Context,
     bytes: u64,
 }
+
+/// The folder of one state directory. As text it has 16 hexadecimal digits.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+pub struct FolderId(pub(crate) u64);
 
 impl ContentId {
     pub(crate) fn of(bytes: &[u8]) -> Self {
@@ -164,6 +170,42 @@ pub(crate) fn page_sums(bytes: &[u8]) -> impl Iterator<Item = u32> {
 
 pub(crate) fn to_usize(count: u64) -> usize {
     usize::try_from(count).unwrap_or(usize::MAX)
+}
+
+impl FolderId {
+    pub(crate) fn data_key(self, name: &str) -> String {
+        format!("{self}/data/{name}")
+    }
+
+    pub(crate) fn snapshot_key(self, name: &str) -> String {
+        format!("{self}/snapshots/{name}")
+    }
+}
+
+impl fmt::Display for FolderId {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{:016x}", self.0)
+    }
+}
+
+impl FromStr for FolderId {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        u64::from_str_radix(text, 16)
+            .ok()
+            .filter(|_| text.len() == 16)
+            .map(Self)
+            .ok_or("expected 16 hexadecimal digits")
+    }
+}
+
+impl TryFrom<String> for FolderId {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        text.parse()
+    }
 }
 
 pub(crate) const PIECE_BYTES: u64 = 8 << 20;

@@ -1,7 +1,7 @@
 //! An archive in a directory. The directory itself is never created, since it may be a mount that is missing.
 
 use crate::error::{BucketError, io_error};
-use crate::target::{ListingPage, OBJECT_BYTES_MAX};
+use crate::object_listing::{ListingPage, OBJECT_BYTES_MAX};
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, ErrorKind, Read, Seek, SeekFrom};
 use std::ops::Range;

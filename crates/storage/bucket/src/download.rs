@@ -1,8 +1,8 @@
 //! Fetches the files of a snapshot. It never writes to the archive.
 
-use crate::content::{ContentHasher, ContentId};
+use crate::content::{ContentHasher, ContentId, FolderId};
 use crate::error::{BucketError, io_error};
-use crate::snapshot::{ArchivedFile, FolderId, Snapshot};
+use crate::snapshot::{ArchivedFile, Snapshot};
 use crate::target::{ArchiveTarget, side_by_side};
 use std::fs::{DirBuilder, File};
 use std::io::Read;

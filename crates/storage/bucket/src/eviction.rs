@@ -2,9 +2,9 @@
 //!
 //! A segment becomes a stub only after a snapshot lists it, and all of it was read back and verified.
 
-use crate::content::{ContentId, matches_pages, twice_if_damaged};
+use crate::content::{ContentId, FolderId, matches_pages, twice_if_damaged};
 use crate::error::{BucketError, io_error};
-use crate::snapshot::{ArchivedFile, FolderId};
+use crate::snapshot::ArchivedFile;
 use crate::target::ArchiveTarget;
 use crate::writer::{FolderWriter, identity};
 use std::fmt;

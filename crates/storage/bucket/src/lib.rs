@@ -18,6 +18,7 @@ mod directory;
 mod download;
 mod error;
 mod eviction;
+mod object_listing;
 mod page_cache;
 mod page_reader;
 mod s3;
@@ -26,13 +27,14 @@ mod snapshot;
 mod target;
 mod writer;
 
+pub use content::FolderId;
 pub use credentials::{CredentialCache, CredentialSources};
 pub use download::{Download, DownloadReport};
 pub use error::BucketError;
 pub use eviction::{DiskPolicy, count_evicted, fetch_segment};
 pub use page_reader::PageReader;
 pub use s3::S3Options;
-pub use snapshot::{FolderId, FolderSummary, Snapshot};
+pub use snapshot::{FolderSummary, Snapshot};
 pub use target::{ArchiveTarget, TargetAddress, TransferCounts};
 pub use writer::{FolderWriter, StagedFiles};
 

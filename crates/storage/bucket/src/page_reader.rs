@@ -1,9 +1,8 @@
 //! Reads evicted segments with ranged requests, through a cache.
 
-use crate::content::{ContentId, PIECE_BYTES, matches_pages, to_usize, twice_if_damaged};
+use crate::content::{ContentId, FolderId, PIECE_BYTES, matches_pages, to_usize, twice_if_damaged};
 use crate::error::{BucketError, io_error};
 use crate::page_cache::{PageCache, PageKey};
-use crate::snapshot::FolderId;
 use crate::target::{ArchiveTarget, side_by_side};
 use std::collections::BTreeMap;
 use std::io::{self, Write};

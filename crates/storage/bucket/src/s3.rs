@@ -11,7 +11,7 @@
 
 use crate::credentials::{CredentialCache, CredentialSources, xml_text};
 use crate::error::BucketError;
-use crate::target::{ListingPage, OBJECT_BYTES_MAX};
+use crate::object_listing::{ListingPage, OBJECT_BYTES_MAX};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use jiff::{SignedDuration, Timestamp};

@@ -1,19 +1,12 @@
 //! Folders and their snapshots. A snapshot is one line with the [`ContentId`] of the rest, and then JSON.
 
-use crate::content::{ContentId, twice_if_damaged};
+use crate::content::{ContentId, FolderId, twice_if_damaged};
 use crate::error::BucketError;
 use crate::target::{ArchiveTarget, side_by_side};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::path::{Component, Path};
-use std::str::FromStr;
 use strobe_journal::cold::StoredFile;
-
-/// The folder of one state directory. As text it has 16 hexadecimal digits.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-#[serde(into = "String", try_from = "String")]
-pub struct FolderId(pub(crate) u64);
 
 /// The files of a state directory at one moment.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -195,45 +188,9 @@ impl ArchivedFile {
     }
 }
 
-impl FolderId {
-    pub(crate) fn data_key(self, name: &str) -> String {
-        format!("{self}/data/{name}")
-    }
-
-    pub(crate) fn snapshot_key(self, name: &str) -> String {
-        format!("{self}/snapshots/{name}")
-    }
-}
-
-impl fmt::Display for FolderId {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "{:016x}", self.0)
-    }
-}
-
-impl FromStr for FolderId {
-    type Err = &'static str;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        u64::from_str_radix(text, 16)
-            .ok()
-            .filter(|_| text.len() == 16)
-            .map(Self)
-            .ok_or("expected 16 hexadecimal digits")
-    }
-}
-
 impl From<FolderId> for String {
     fn from(id: FolderId) -> Self {
         id.to_string()
-    }
-}
-
-impl TryFrom<String> for FolderId {
-    type Error = &'static str;
-
-    fn try_from(text: String) -> Result<Self, Self::Error> {
-        text.parse()
     }
 }
 

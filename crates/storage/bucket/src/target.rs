@@ -2,6 +2,7 @@
 
 use crate::directory;
 use crate::error::BucketError;
+use crate::object_listing::ListingPage;
 use crate::s3::{S3Client, S3Options};
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -48,13 +49,6 @@ pub struct TransferCounts {
     pub uploaded_bytes: AtomicU64,
     /// Bytes fetched.
     pub downloaded_bytes: AtomicU64,
-}
-
-/// Names directly below a key, with their sizes. Folders have size 0.
-#[derive(Debug, Default)]
-pub(crate) struct ListingPage {
-    pub(crate) names: BTreeMap<String, u64>,
-    pub(crate) next: Option<String>,
 }
 
 #[derive(Debug)]
@@ -255,5 +249,3 @@ const PAUSES_MS: [u64; 4] = [5, 50, 150, 400];
 /// A request that has timed out is left to the next round or query.
 const RETRY_FOR: Duration = Duration::from_secs(4);
 const STOP_POLL: Duration = Duration::from_millis(100);
-/// The largest object is a snapshot, at 300 bytes a file.
-pub(crate) const OBJECT_BYTES_MAX: u64 = 256 << 20;

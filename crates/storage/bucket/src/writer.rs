@@ -5,9 +5,9 @@
 //! the same way. The name of each snapshot is saved locally before it is uploaded. A later one under another name is
 //! from a copy of this state directory, and this one then moves to a new folder.
 
-use crate::content::{ContentHasher, ContentId, ContentPiece, page_sums, to_usize};
+use crate::content::{ContentHasher, ContentId, ContentPiece, FolderId, page_sums, to_usize};
 use crate::error::{BucketError, io_error};
-use crate::snapshot::{ArchivedFile, FolderId, Snapshot, VERSION, snapshot_number};
+use crate::snapshot::{ArchivedFile, Snapshot, VERSION, snapshot_number};
 use crate::target::{ArchiveTarget, side_by_side};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,7 +1,6 @@
 //! File operations that are durable when they return, and whose errors name the file.
 
 use crate::error::{CopyError, io_error};
-use crate::layout::PIECE_BYTES;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fs::{self, File, Metadata};
@@ -174,3 +173,5 @@ pub(crate) fn load<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, CopyEr
 }
 
 const FORMAT: &[u8] = b"strobe mirror 1\n";
+/// Small enough not to hold up the cluster's other messages on the same connection.
+pub(crate) const PIECE_BYTES: u64 = 1 << 20;

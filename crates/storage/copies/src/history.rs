@@ -1,8 +1,8 @@
 //! Brings a copy's files and manifest up to date. The first copy, a catch-up and a repair are all the same round.
 
 use crate::error::{CopyError, io_error};
-use crate::files::{OpenFile, lock, piece_offsets};
-use crate::layout::{PIECE_BYTES, WalEnds, WalFile, WalPrefix};
+use crate::files::{OpenFile, PIECE_BYTES, lock, piece_offsets};
+use crate::layout::{WalEnds, WalFile, WalPrefix};
 use crate::listing::SourceListing;
 use crate::manifest::{CopyManifest, FileVersion, StoredObject};
 use crate::protocol::CopyOperation;

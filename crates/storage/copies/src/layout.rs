@@ -132,5 +132,3 @@ impl WalFile {
 pub(crate) const COMPANIONS: [&str; 3] = ["keyring", "keyring.copy", "logs/deletions"];
 /// The journal's magic number.
 const WAL_HEADER_BYTES: u64 = 4;
-/// Small enough not to hold up the cluster's other messages on the same connection.
-pub(crate) const PIECE_BYTES: u64 = 1 << 20;

@@ -1,5 +1,6 @@
 //! Reads a file and its copy, compares both with the checksum in the manifest, and repairs one from the other.
 
+use crate::files::PIECE_BYTES;
 use crate::files::{self, OpenFile, piece_offsets};
 use crate::manifest::{FileVersion, StoredObject};
 use crate::protocol::CopyOperation;
@@ -70,7 +71,7 @@ impl HistoryMirror<'_> {
                 Some(continued) => checksum = continued,
                 None => return Ok(false),
             }
-            (self.source.pace)((object.bytes - offset).min(crate::layout::PIECE_BYTES));
+            (self.source.pace)((object.bytes - offset).min(PIECE_BYTES));
         }
         Ok(checksum == object.checksum)
     }

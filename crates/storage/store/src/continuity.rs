@@ -15,6 +15,16 @@ pub struct HostInterruption {
     pub is_down: bool,
 }
 
+/// A time in which samples were not stored or were held up, or were dated by a clock that has been set since.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct DataOutage {
+    /// A clause for people, such as "broker 2 cannot store samples".
+    pub reason: String,
+    pub length_ms: i64,
+    /// 0 while it lasts.
+    pub ended_ago_ms: i64,
+}
+
 /// Follows the newest frames of one host. Spooled frames are older, and interrupt nothing.
 #[derive(Debug, Default)]
 pub(crate) struct FrameContinuity {

@@ -69,7 +69,7 @@ pub use compact::limit_changes::RemovalEstimate;
 pub use compact::spare::RawHistory;
 pub use compact::worker::MaintenanceWorker;
 pub use config::StoreConfig;
-pub use continuity::{AwaitedHost, HostInterruption};
+pub use continuity::{AwaitedHost, DataOutage, HostInterruption};
 pub use counts::{SegmentSummary, StoreCounts};
 pub use decode_error::DecodeError;
 pub use deletion::SeriesDeletion;

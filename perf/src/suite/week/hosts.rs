@@ -1,7 +1,6 @@
 //! A fleet in which nothing stays: containers are replaced every 10 minutes, pods each hour, disks twice a day, agents restart, and hosts
 //! are retired for new ones.
 
-use super::{HOUR_MS, STEP_MS};
 use crate::broker::BrokerProcess;
 use crate::load::{LoadPlan, SimulatedAgent};
 use crate::rows::{HostModel, SectionLayout};
@@ -185,3 +184,5 @@ const UNACKED_MAX: usize = 560;
 const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 /// Simulated agents renew nothing, so a renewal must not fall due within the week.
 const CERTIFICATE_S: u64 = 30 * 86_400;
+pub(super) const HOUR_MS: i64 = 3_600_000;
+pub(super) const STEP_MS: i64 = 30_000;

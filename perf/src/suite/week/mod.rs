@@ -21,7 +21,7 @@ use crate::http::url_encode;
 use crate::run;
 use clock::FastClock;
 use drift::{HourReading, day_figures, find_drift};
-use hosts::ChurningFleet;
+use hosts::{ChurningFleet, HOUR_MS, STEP_MS};
 use small_disk::SmallDisk;
 use std::io::{self, Error};
 use std::path::PathBuf;
@@ -197,6 +197,4 @@ const FAULTS: &[(u16, WeekFault)] = &[
     (160, WeekFault::SetClocks(60)),
 ];
 const DAYS: [&str; 7] = ["day_1", "day_2", "day_3", "day_4", "day_5", "day_6", "day_7"];
-const STEP_MS: i64 = 30_000;
 const STEPS_PER_HOUR: u32 = 120;
-const HOUR_MS: i64 = 3_600_000;

@@ -1,7 +1,7 @@
 //! One life of a broker's log store, with the real writer and maintenance. Delays stand in for their threads.
 
 use super::PlantedLogBug;
-use crate::broker::TurnContext;
+use crate::turn::TurnContext;
 use std::path::Path;
 use std::time::{Duration, Instant};
 use strobe_broker::sessions::{AnsweredLogBatch, InlineLogWriter, LogReply, SessionServer};

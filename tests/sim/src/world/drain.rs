@@ -2,11 +2,12 @@
 
 use super::run::count_life;
 use super::state::{DISKS, World};
-use crate::broker::{SimBroker, TurnContext};
+use crate::broker::SimBroker;
 use crate::failpoint::PlantedBug;
 use crate::ledger::visible_samples;
 use crate::machine::OperatorRequest;
 use crate::mirror::RedisWriters;
+use crate::turn::TurnContext;
 use strobe_broker::cluster::PlaneRequest;
 use strobe_broker::writer::HandoverCommand;
 use strobe_cluster::kinds::members::{self, MemberStage};

@@ -3,7 +3,7 @@
 use super::run::send_all;
 use super::setup::link;
 use super::state::World;
-use crate::agent::instance;
+use crate::ledger::instance;
 use crate::logs::{PlantedLogBug, SimLogAgent, SimLogFile, check_logs, open_log_store};
 use crate::machine::HostLogs;
 use crate::network::log_address;

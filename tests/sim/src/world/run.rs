@@ -2,10 +2,11 @@
 
 use super::setup::link;
 use super::state::{HOSTS, World};
-use crate::broker::{BrokerParts, SimBroker, TurnContext};
+use crate::broker::{BrokerParts, SimBroker};
 use crate::failpoint::PlantedBug;
 use crate::network::{AGENTS, InFlightDatagram, SimNetwork, broker_address, machine};
 use crate::run_stats::RunStats;
+use crate::turn::TurnContext;
 use bytes::BytesMut;
 use std::net::SocketAddr;
 use std::time::Instant;

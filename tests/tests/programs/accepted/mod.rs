@@ -173,8 +173,11 @@ impl Judge {
         }
 
         assert_accepted(&write(&format!("day kwh=3 {time_ns}\nday kwh=17 {time_ns}")));
-        let refused = write(&format!("day kwh=18 {time_ns}"));
-        assert!(refused.status == 400 && refused.text.contains("dropped=1"), "{}", refused.text);
+        // In later rounds, the first value has been sealed.
+        for time_ns in [time_ns, self.start_ms * 1_000_000] {
+            let HttpAnswer { status, text, .. } = write(&format!("day kwh=18 {time_ns}"));
+            assert!(status == 400 && text.contains("dropped=1"), "{text}");
+        }
         self.add("sum(sum_over_time(day_kwh[1h]))", 17);
 
         assert_accepted(&write(&format!("door,room=hall state=\"open\" {time_ns}")));

@@ -48,7 +48,10 @@ fn with_redis_logs_and_new_samples_keep_their_second_disk() {
         let overview = site.cluster.get(0, "/api/strobe/v1/cluster", "");
         (0..3).all(|member| overview["members"][member]["vitals"]["redis"]["connected"] == true)
     });
-    strobe_tests::pause(3_000);
+    for count in [1, 2] {
+        site.command(0, &format!("cluster copies {count}"));
+        strobe_tests::pause(3_000);
+    }
     await_two_disks(&site, 0);
     let id = site.id(2);
 

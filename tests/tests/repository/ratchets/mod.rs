@@ -57,13 +57,15 @@ fn public_items_have_a_sentence() {
 
 /// Files in a circle can only be understood together.
 #[test]
-fn circles_of_imports_are_small() {
-    let mut places = Vec::new();
+fn circles_of_imports_are_small_and_only_get_fewer() {
+    let (mut places, mut circles) = (Vec::new(), Vec::new());
 
     for name in CRATES {
         let files = sources(name);
         let graph = ImportGraph::new(&modules(&files));
-        for circle in graph.circles().iter().filter(|circle| CIRCLE_FILES_MAX < circle.len()) {
+        let all = graph.circles();
+        circles.extend(all.iter().map(|circle| format!("{name}/: {circle:?}")));
+        for circle in all.iter().filter(|circle| CIRCLE_FILES_MAX < circle.len()) {
             for module in circle {
                 let (size, imported) = (circle.len(), &graph.imports(module) & circle);
                 places.push(format!("{name}/: circle of {size}: {module} imports {imported:?}"));
@@ -71,6 +73,7 @@ fn circles_of_imports_are_small() {
         }
     }
     assert_count(&places, 0);
+    assert_count(&circles, CIRCLES);
 }
 
 fn assert_count(places: &[String], allowed: usize) {
@@ -164,6 +167,8 @@ fn without_visibility(line: &str) -> &str {
 /// Those that are left are pairs of a name and a value, or the two ends of a queue.
 /// One of them is dictated by a trait of quinn-proto: `early_crypto`.
 const BARE_TUPLES: usize = 13;
+/// Most are a type whose methods are spread over several files.
+const CIRCLES: usize = 61;
 const CIRCLE_FILES_MAX: usize = 3;
 const TUPLE_STARTS: [&str; 6] = [": (", ": &(", "-> (", "Option<(", "Result<(", "Vec<("];
 const ITEM_STARTS: [&str; 6] = ["fn ", "struct ", "enum ", "trait ", "const ", "static "];

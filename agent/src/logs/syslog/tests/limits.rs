@@ -73,7 +73,8 @@ fn a_full_spool_slows_connections_and_counts_datagrams() {
 
 #[test]
 fn datagrams_that_overflow_are_counted_and_marked() {
-    use super::super::receiver::{RoundTime, SyslogReceiver};
+    use super::super::receiver::SyslogReceiver;
+    use super::super::streams::RoundTime;
     use super::super::streams::SyslogStreams;
 
     let address = free_address();

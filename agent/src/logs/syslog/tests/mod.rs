@@ -3,7 +3,8 @@
 mod limits;
 mod senders;
 
-use super::config::{SyslogAddress, SyslogConfig, SyslogTlsFiles};
+use super::config::{SyslogAddress, SyslogConfig};
+use super::tls::SyslogTlsFiles;
 use crate::logs::record_sink::{RecordSink, RunningInput, wait_until};
 use std::io::Write;
 use std::net::{SocketAddr, TcpListener, TcpStream, UdpSocket};

@@ -3,6 +3,7 @@
 use super::values::{JsonTime, is_on};
 use crate::AlertingServices;
 use crate::routes::params::{check_matcher_count, parse_matchers};
+use crate::routes::refusal::refusal_of;
 use crate::routes::silences::{end, in_listing_order};
 use crate::visibility::{VisibleAlerts, confine};
 use serde::Deserialize;
@@ -95,7 +96,7 @@ pub(crate) fn post(call: &ServiceCall<'_, AlertingServices>) -> Result<ApiRespon
         Ok(id) => Ok(response::json(&json!({ "silenceID": id }))),
         // The API's clients show the reason only for 400 and 404.
         Err(DispatchError::Full(why)) => Err(ServiceError::invalid(why)),
-        Err(why) => Err(why.into()),
+        Err(why) => Err(refusal_of(why)),
     }
 }
 

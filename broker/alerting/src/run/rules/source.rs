@@ -27,9 +27,8 @@ use strobe_rules::default_rules::DEFAULT_RULES_NAME;
 use strobe_rules::labels::LabelSet;
 use strobe_rules::log_rules::{KeywordWatch, query_logs};
 use strobe_rules::rule_file::{RecordingRules, RuleDefinition, RuleGroup};
-use strobe_rules::rule_state::{
-    DataOutage, PartialRecordings, QueryAnswer, RecordedSample, RuleDataSource,
-};
+use strobe_rules::rule_state::{PartialRecordings, QueryAnswer, RecordedSample, RuleDataSource};
+use strobe_store::DataOutage;
 use strobe_store::RemoteSeries;
 use strobe_wire::limits::{LABEL_NAME_BYTES_MAX, LABEL_VALUE_BYTES_MAX, SERIES_LABELS_MAX};
 use strobe_wire::schema::Labels;

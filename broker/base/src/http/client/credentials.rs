@@ -4,7 +4,7 @@ use super::{ProxyRules, ProxyServer};
 use crate::http::form::percent_decode;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use std::collections::BTreeMap;
-use strobe_rules::channels::ChannelSettings;
+use strobe_config::keys::ChannelSettings;
 use ureq::http::Uri;
 
 /// Reads the secrets that a configuration names.

@@ -8,7 +8,7 @@ use ring::signature::{self, RsaKeyPair};
 use rustls_pki_types::PrivateKeyDer;
 use rustls_pki_types::pem::PemObject as _;
 use serde_json::{Value, json};
-use strobe_rules::channels::ChannelSettings;
+use strobe_config::keys::ChannelSettings;
 use ureq::http::StatusCode;
 
 /// A response of `token_url`.

@@ -6,7 +6,7 @@ use rustls::sign::CertifiedKey;
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use std::fmt::Display;
-use strobe_rules::channels::ChannelSettings;
+use strobe_config::keys::ChannelSettings;
 use strobe_wire::server_trust::ServerTrust;
 
 /// A client's certificates, of which there is at least one, and the key that fits the first.

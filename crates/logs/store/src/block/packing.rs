@@ -5,7 +5,7 @@
 use strobe_wire::logs::varint;
 
 use super::numbers::{WINDOW_BYTES, byte_mask};
-use super::section::{SectionReader, SectionWriter};
+use super::section::{SectionReader, SectionWriter, log2_sixteenths};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum IntegerPacking {
@@ -112,24 +112,8 @@ pub(super) fn estimate_size(values: impl Iterator<Item = u64>) -> usize {
     sixteenths.sum::<usize>() / 128
 }
 
-/// Returns about how many bytes Huffman coding alone would make of some.
-pub(super) fn entropy_bytes(bytes: &[u8]) -> usize {
-    let mut counts = [0_usize; 256];
-    for &byte in bytes {
-        counts.get_mut(usize::from(byte)).into_iter().for_each(|count| *count += 1);
-    }
-    let total = log2_sixteenths(bytes.len());
-    counts.iter().map(|&count| count * (total - log2_sixteenths(count))).sum::<usize>() / 128
-}
-
 /// So many values stand for a longer sequence.
 const TRIAL_COUNT: usize = 2048;
-
-/// Interpolates linearly between powers of 2. Integers make the choice of encoding the same on every machine.
-fn log2_sixteenths(value: usize) -> usize {
-    let exponent = value.checked_ilog2().unwrap_or(0) as usize;
-    16 * exponent + ((value << 4 >> exponent) & 15)
-}
 
 fn varints(values: &[u64]) -> Vec<u8> {
     if values.iter().fold(0, |bits, value| bits | value) < 0x80 {

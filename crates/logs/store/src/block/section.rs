@@ -16,7 +16,6 @@ use zstd::bulk::{Compressor, Decompressor};
 use zstd::zstd_safe::CParameter;
 
 use super::limits::{BLOCK_RAW_BYTES_MAX, SECTION_INTEGERS_MAX};
-use super::packing::entropy_bytes;
 
 /// Writes sections, one after the other.
 #[derive(Default)]
@@ -196,6 +195,22 @@ fn take_frame(
         zstd.decompress_to_buffer(stored, out).ok()?;
     }
     (out.len() == raw_bytes).then_some(())
+}
+
+/// Returns about how many bytes Huffman coding alone would make of some.
+pub(super) fn entropy_bytes(bytes: &[u8]) -> usize {
+    let mut counts = [0_usize; 256];
+    for &byte in bytes {
+        counts.get_mut(usize::from(byte)).into_iter().for_each(|count| *count += 1);
+    }
+    let total = log2_sixteenths(bytes.len());
+    counts.iter().map(|&count| count * (total - log2_sixteenths(count))).sum::<usize>() / 128
+}
+
+/// Interpolates linearly between powers of 2. Integers make the choice of encoding the same on every machine.
+pub(super) fn log2_sixteenths(value: usize) -> usize {
+    let exponent = value.checked_ilog2().unwrap_or(0) as usize;
+    16 * exponent + ((value << 4 >> exponent) & 15)
 }
 
 /// A shorter frame is decoded in no time either way.

@@ -14,9 +14,10 @@ use crate::pieces::LeafPiece;
 use crate::read_plan::ScannedColumn;
 use crate::reduce::{LeafReduction, StepReducer};
 use crate::selector::HistogramParts;
+use crate::step_values::ABSENT;
 use crate::syntax::{matchers, without_parens};
 use crate::value::{
-    ABSENT, ExpressionValue, RawSeries, SeriesLabels, StepGrid, Vector, drop_empty, drop_names,
+    ExpressionValue, RawSeries, SeriesLabels, StepGrid, Vector, drop_empty, drop_names,
 };
 use promql_parser::parser::token::{T_AVG, T_LIMIT_RATIO, T_LIMITK, T_SUM};
 use promql_parser::parser::value::ValueType;
@@ -262,7 +263,7 @@ pub(super) fn check_part(labels: &SeriesLabels) -> Result<(), QueryError> {
 pub(super) fn warn_of_imbalance(store: &Store, labels: &SeriesLabels) {
     store.note(format!(
         "some samples of the native histogram {} are left out, as their buckets do not add up: a series limit was reached, two senders write it, or a rollup lacks their times",
-        labels.value(crate::value::NAME)));
+        labels.value(crate::series_labels::NAME)));
 }
 
 /// The functions that look at no value.

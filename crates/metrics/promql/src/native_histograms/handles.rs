@@ -9,8 +9,9 @@ use crate::binary::merge_equal_labels;
 use crate::context::Evaluation;
 use crate::error::QueryError;
 use crate::memory::HeldBytes;
-use crate::step_values::StepValues;
-use crate::value::{ABSENT, StepGrid, StepSeries, Vector, drop_empty, map_samples};
+use crate::step_values::{ABSENT, StepValues};
+use crate::value::sort_by_labels;
+use crate::value::{StepGrid, StepSeries, Vector, drop_empty, map_samples};
 use promql_parser::parser::Expr;
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -75,7 +76,7 @@ impl<'a> HistogramTable<'a> {
             self.charge()
         })?;
         all.extend(without_handles(floats));
-        all.sort_by(|a, b| a.labels.cmp(&b.labels));
+        sort_by_labels(&mut all);
         merge_equal_labels(drop_empty(all), meter)
     }
 

@@ -5,9 +5,8 @@ use super::series::{HistogramSteps, HistogramVisitor};
 use crate::binary::{self, BinaryOperator, ComparisonMode, merge_equal_labels};
 use crate::context::Evaluation;
 use crate::error::QueryError;
-use crate::value::{
-    ABSENT, ExpressionValue, StepGrid, Vector, drop_empty, drop_names, map_samples,
-};
+use crate::step_values::ABSENT;
+use crate::value::{ExpressionValue, StepGrid, Vector, drop_empty, drop_names, map_samples};
 use promql_parser::parser::token::{T_ATAN2, T_DIV, T_MUL};
 use promql_parser::parser::value::ValueType;
 use promql_parser::parser::{BinaryExpr, Expr};

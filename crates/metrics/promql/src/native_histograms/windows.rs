@@ -9,11 +9,11 @@ use crate::context::Evaluation;
 use crate::error::QueryError;
 use crate::range_functions::{RangeFunction, extrapolation};
 use crate::reduce::{LeafReduction, StepReducer};
+use crate::series_labels::NAME;
+use crate::step_values::ABSENT;
 use crate::summaries::{ChangeSummary, MetricKind};
 use crate::syntax::millis;
-use crate::value::{
-    ABSENT, NAME, Sample, StepGrid, Vector, count, drop_empty, drop_names, seconds,
-};
+use crate::value::{Sample, StepGrid, Vector, count, drop_empty, drop_names, seconds};
 use crate::windows::SampleWindow;
 use promql_parser::parser::{Call, Expr, SubqueryExpr};
 use std::num::NonZeroUsize;

@@ -25,9 +25,11 @@ use crate::memory::HeldBytes;
 use crate::native_histograms::histogram_among;
 use crate::peers::PeerSelector;
 use crate::pieces::LeafPiece;
-use crate::read_plan::{ReadPlan, Tier};
+use crate::read_plan::ReadPlan;
 use crate::reduce::LeafReduction;
 use crate::selector::HistogramParts;
+use crate::tier::Tier;
+use crate::value::sort_by_labels;
 use crate::value::{StepSeries, Vector, value_count};
 use hugepage_config::heap;
 use promql_parser::label::Labels;
@@ -74,7 +76,7 @@ impl Evaluation<'_> {
         // Sums round by their order, which must not be that of the answers' arrival.
         pages.sort_by_key(|page| page.head.owners.first().copied());
         let mut rows: Vector = pages.into_iter().flat_map(|page| page.rows).collect();
-        rows.sort_by(|a, b| a.labels.cmp(&b.labels));
+        sort_by_labels(&mut rows);
         match question.grouping {
             Some(grouping) => self.join_groups(&rows, grouping.aggregation),
             None => Ok(Some(rows)),

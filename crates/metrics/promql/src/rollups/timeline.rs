@@ -5,7 +5,7 @@
 
 use super::rounded;
 use super::row::{CounterReset, EstimatedRow, RowSlice};
-use crate::value::is_absent;
+use crate::step_values::is_absent;
 use crate::windows::SampleWindow;
 use strobe_store::{RollupRow, TimeRange};
 

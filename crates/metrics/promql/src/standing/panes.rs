@@ -10,11 +10,12 @@
 //! n intervals has about √n wide panes; when the start enters one, its samples are read once more and it is
 //! split. The same happens to any pane if a round comes at an irregular time.
 
+use crate::step_values::{ABSENT, is_absent};
 use crate::summaries::{
     ChangeSummary, ExtremesSummary, JumpsSummary, MomentsSummary, SampleSummary, SummaryUse,
     TailSummary, TotalSummary,
 };
-use crate::value::{ABSENT, Sample, is_absent};
+use crate::value::Sample;
 use crate::windows::SampleWindow;
 use std::collections::VecDeque;
 use std::fmt::Debug;

@@ -5,7 +5,9 @@
 
 use super::cache::{KeptBytes, MemoryLease, WeakTable};
 use crate::memory::HeldBytes;
-use crate::value::{NAME, SeriesLabels, StepSeries, Vector, is_absent};
+use crate::series_labels::NAME;
+use crate::step_values::is_absent;
+use crate::value::{SeriesLabels, StepSeries, Vector};
 use sha2::{Digest, Sha256};
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -1,7 +1,8 @@
 //! What is kept of one source's series between rounds, and how new samples get into it.
 
 use super::panes::{PaneLayout, SlidingWindows};
-use crate::value::{ABSENT, Sample};
+use crate::step_values::ABSENT;
+use crate::value::Sample;
 use strobe_store::{FollowedPart, ScanBuffers, Store, StoreError, TimeRange};
 
 #[derive(Debug)]

@@ -1,7 +1,8 @@
 //! The `static_configs` and `*_sd_configs` of a job or of Alertmanagers.
 
+use super::fields::{duration_ms, folder_of, patterns};
 use super::printer::{Secrets, print_item};
-use super::{duration_ms, folder_of, keys, patterns, services};
+use super::{keys, services};
 use crate::dialect::ScrapeDialect;
 use crate::groups::TargetGroup;
 use crate::kubernetes::config::KubeDiscovery;

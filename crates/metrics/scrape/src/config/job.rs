@@ -1,12 +1,13 @@
 //! An item of `scrape_configs`, with the defaults from `global`, and an item of `alertmanagers`.
 
+use super::fields::{duration_ms, folder_of};
 use super::printer::{Secrets, print};
 use super::protocols::{ProtocolWishes, media_type};
-use super::{DiscoveryConfig, duration_ms, folder_of, keys};
+use super::{DiscoveryConfig, keys};
 use crate::dialect::ScrapeDialect;
 use crate::relabel::RelabelRule;
-use crate::target::is_loopback;
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use strobe_config::http_settings::HttpSettings;
 use strobe_config::yaml::{FileProblem, YamlNode};
 use strobe_formats::prometheus_proto::HistogramForms;
@@ -251,6 +252,20 @@ fn size(node: &YamlNode) -> Result<usize, FileProblem> {
     bytes
         .map(|bytes| bytes as usize)
         .ok_or_else(|| node.problem("expected a size such as 512KB or 10MB"))
+}
+
+/// Takes `HOST:PORT`.
+pub(crate) fn is_loopback(address: &str) -> bool {
+    let host = address
+        .rsplit_once(':')
+        .map_or(address, |(host, _)| host)
+        .trim_matches(['[', ']', '.'])
+        .to_ascii_lowercase();
+    host.is_empty()
+        || host.split('.').any(|part| part == "localhost")
+        || host
+            .parse()
+            .is_ok_and(|ip: IpAddr| ip.to_canonical().is_loopback() || ip.is_unspecified())
 }
 
 const DEFAULT_TIMING: ScrapeTiming = ScrapeTiming { interval_ms: 60_000, timeout_ms: 10_000 };

@@ -1,6 +1,7 @@
 //! Reads `prometheus.yml`. What Prometheus refuses is an error; what only Strobe lacks is a warning.
 
 mod discovery;
+mod fields;
 mod job;
 mod keys;
 mod otlp;
@@ -16,6 +17,8 @@ pub use receiver::{QueueConfig, ReceiverConfig};
 use crate::dialect::ScrapeDialect;
 use crate::groups::read_labels;
 use crate::relabel::RelabelRule;
+use fields::{duration_ms, patterns};
+pub(crate) use job::is_loopback;
 use printer::{Secrets, print};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -172,32 +175,6 @@ impl PrometheusConfig {
         }
         Ok(())
     }
-}
-
-/// As in Prometheus, zero stands for the default.
-fn duration_ms(node: &YamlNode, key: &str) -> Result<Option<i64>, FileProblem> {
-    Ok(node.optional(key, YamlNode::duration_ms)?.filter(|ms| *ms > 0))
-}
-
-/// Reads glob patterns, which start at the folder of `file`.
-fn patterns(file: &str, node: &YamlNode, key: &str) -> Result<Vec<String>, FileProblem> {
-    let escaped = glob::Pattern::escape(file);
-    let read = |item: &YamlNode| {
-        let pattern = folder_of(&escaped)
-            .join(item.text()?)
-            .components()
-            .collect::<std::path::PathBuf>()
-            .display()
-            .to_string();
-        glob::Pattern::new(&pattern)
-            .map_err(|why| item.problem(format!("invalid pattern: {}", why.msg)))?;
-        Ok(pattern)
-    };
-    node.list(key)?.iter().map(read).collect()
-}
-
-fn folder_of(file: &str) -> &std::path::Path {
-    std::path::Path::new(file).parent().unwrap_or_else(|| "".as_ref())
 }
 
 const JOBS_MAX: usize = 10_000;

@@ -1,7 +1,8 @@
 //! An item of `remote_write`.
 
+use super::fields::{duration_ms, folder_of};
+use super::keys;
 use super::printer::{Secrets, print_item};
-use super::{duration_ms, folder_of, keys};
 use crate::dialect::ScrapeDialect;
 use crate::relabel::RelabelRule;
 use std::sync::Arc;

@@ -5,6 +5,7 @@
 //! ```
 
 pub mod config;
+mod json_fields;
 pub mod labels;
 pub mod monitor;
 pub mod object;

@@ -1,10 +1,10 @@
 //! Reduces an object of the API to what its targets need. A field that is missing or of another type counts as empty.
 
 use super::config::ObjectKind;
+use super::json_fields::{find, items, text};
 use super::labels::{LabelPacker, PackedLabels};
 use super::states::{ObjectState, PodState};
 use serde_json::Value;
-use std::borrow::Cow;
 
 /// A change that leaves this equal, such as a node's heartbeat, changes no target.
 #[derive(PartialEq, Eq, Debug, Default)]
@@ -329,24 +329,9 @@ fn node_key(name: &Value) -> Box<str> {
     format!("/{}", text(name)).into()
 }
 
-pub(super) fn text(value: &Value) -> Cow<'_, str> {
-    match value {
-        Value::Number(_) | Value::Bool(_) => value.to_string().into(),
-        _ => value.as_str().unwrap_or_default().into(),
-    }
-}
-
-pub(super) fn items(list: &Value) -> &[Value] {
-    list.as_array().map_or(&[], Vec::as_slice)
-}
-
 /// For a list whose absence still gives one target.
 fn items_or_null(list: &Value) -> &[Value] {
     if items(list).is_empty() { &[Value::Null] } else { items(list) }
-}
-
-pub(super) fn find<'a>(list: &'a Value, field: &str, wanted: &Value) -> &'a Value {
-    items(list).iter().find(|item| item[field] == *wanted).unwrap_or(&Value::Null)
 }
 
 const PORT: &[[&str; 2]] = &[["port_name", "/name"], ["port_protocol", "/protocol"]];

@@ -1,6 +1,6 @@
 //! The states of pods and jobs, and their series under kube-state-metrics' names.
 
-use super::object::{find, items, text};
+use super::json_fields::{find, items, text};
 use serde_json::Value;
 use std::fmt::{Display, Write};
 

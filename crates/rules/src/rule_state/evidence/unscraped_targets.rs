@@ -6,10 +6,11 @@
 
 use super::EvidenceGatherer;
 use crate::rule_state::active_alert::ActiveAlert;
-use crate::rule_state::data_outage::DataOutage;
+use crate::rule_state::data_outage::concerns;
 use crate::rule_state::late_samples::InputSeries;
 use crate::rule_state::round::EvaluationRound;
 use std::collections::BTreeSet;
+use strobe_store::DataOutage;
 
 /// The inputs of a rule that one failure has cut off.
 pub(super) struct UnscrapedInputs {
@@ -41,7 +42,7 @@ impl EvidenceGatherer<'_> {
 
     fn find_unscraped_inputs(&self, round: &mut EvaluationRound<'_>) -> Vec<UnscrapedInputs> {
         let mut outages = round.source.scrape_outages();
-        outages.retain(|outage| outage.concerns(self.rule));
+        outages.retain(|outage| concerns(outage, self.rule));
         if outages.is_empty() {
             return Vec::new();
         }

@@ -36,7 +36,7 @@ pub(crate) use format::{BlockMeta, GROUP_COLUMNS, ROWS_MAX};
 pub(crate) use gathered::GatheredSeries;
 pub(crate) use lifetimes::ColumnLifetimes;
 pub(crate) use predict::{unzigzag, zigzag};
-pub(crate) use rows::{RowTable, Sample, TimedColumn};
+pub(crate) use rows::{RowTable, Sample, TimedColumn, keep_first_of_each_time};
 
 /// Something that is decoded from a block, and kept in a cache.
 pub(crate) trait CachedBytes {

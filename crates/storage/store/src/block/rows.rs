@@ -29,6 +29,14 @@ pub(crate) struct Sample<V = f64> {
     pub(crate) value: V,
 }
 
+/// Sorts by time. Of two samples of one time it keeps the first that is no stale marker, as queries do.
+pub(crate) fn keep_first_of_each_time(samples: &mut Vec<Sample<u64>>) {
+    if !samples.is_sorted_by(|a, b| a.time_ms < b.time_ms) {
+        samples.sort_by_key(|sample| (sample.time_ms, sample.value == STALE));
+        samples.dedup_by_key(|sample| sample.time_ms);
+    }
+}
+
 impl RowTable {
     pub(crate) fn new(columns: usize) -> Self {
         Self { columns, ..Self::default() }

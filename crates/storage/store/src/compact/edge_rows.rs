@@ -3,16 +3,18 @@
 use super::bucket::RollupBucket;
 use super::level::{HOURS, MINUTES};
 use super::rollup_input::OpenedBlock;
+use crate::block::keep_first_of_each_time;
 use crate::block::{GROUP_COLUMNS, Sample};
 use crate::deletion::DeletedTimes;
 use crate::segment::Segment;
+use crate::segment::stored_block::sort_oldest_first;
 use crate::segment::stored_block::{BlockSearch, StoredBlock};
 use crate::state::StoreState;
 use crate::{StoreError, TimeRange};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
-use strobe_wire::schema::{STALE, Schema};
+use strobe_wire::schema::Schema;
 
 /// The raw samples of one section.
 pub(super) struct EdgeSamples {
@@ -96,15 +98,13 @@ impl EdgeSamples {
         let mut blocks = search(0).run(&self.segments)?;
         let through = MINUTES.through(&self.segments);
         blocks.retain(|block| !block.segment.is_newer_than(through));
+        sort_oldest_first(&mut blocks);
 
         let mut group = [const { Vec::new() }; GROUP_COLUMNS];
         for block in blocks.iter().filter_map(|block| OpenedBlock::new(block, schema)) {
             block.read_group(self.group, bounds, &mut group);
         }
-        for samples in &mut group {
-            samples.sort_by_key(|sample| (sample.time_ms, sample.value == STALE));
-            samples.dedup_by_key(|sample| sample.time_ms);
-        }
+        group.iter_mut().for_each(keep_first_of_each_time);
         Ok(Some(group))
     }
 }

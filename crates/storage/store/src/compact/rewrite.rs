@@ -13,6 +13,7 @@ use crate::deletion::DeletionList;
 use crate::directory::SEGMENTS_DIR;
 use crate::error::io_error;
 use crate::read::segment_view::SegmentSlice;
+use crate::segment::stored_block::sort_oldest_first;
 use crate::segment::stored_block::{BlockSearch, StoredBlock, retain_current};
 use crate::segment::{OpenSegment, RESTORED_CUT_MS, Segment, SegmentWriter, evicted};
 use crate::state::StoreState;
@@ -226,6 +227,7 @@ impl RewriteJob {
         }
         let Segment { step_ms, number, .. } = *self.newest;
         if step_ms == 0 || self.inputs.len() == 1 {
+            sort_oldest_first(&mut blocks);
             return Ok(blocks);
         }
 

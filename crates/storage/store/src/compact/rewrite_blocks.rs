@@ -8,6 +8,7 @@ use super::edge_rows::EdgeSamples;
 use super::layout::RollupLayout;
 use super::level::step_end;
 use crate::block::encode::{BlockContent, LEVEL_SEALED, encode_spanning};
+use crate::block::keep_first_of_each_time;
 use crate::block::{Block, GROUP_COLUMNS, RowTable, Sample, TimedColumn};
 use crate::deletion::{DeletedTimes, DeletionList};
 use crate::segment::SegmentWriter;
@@ -17,7 +18,7 @@ use crate::state::StoreState;
 use crate::{DecodeError, StoreError, TimeRange};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
-use strobe_wire::schema::{ColumnKind, Labels, STALE, Schema};
+use strobe_wire::schema::{ColumnKind, Labels, Schema};
 
 /// What the blocks of one source and schema have in common.
 pub(super) struct SectionRewrite {
@@ -194,9 +195,7 @@ impl SectionRewrite {
     }
 
     fn sorted_column(&mut self, column: usize, mut samples: Vec<Sample<u64>>) -> TimedColumn {
-        // Of two samples of one time, queries take the first that is no stale marker.
-        samples.sort_by_key(|sample| (sample.time_ms, sample.value == STALE));
-        samples.dedup_by_key(|sample| sample.time_ms);
+        keep_first_of_each_time(&mut samples);
 
         samples.retain(|sample| sample.time_ms >= self.from_ms);
 

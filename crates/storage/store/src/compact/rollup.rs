@@ -36,6 +36,7 @@ use super::rollup_input::{OpenedBlock, RollupInput, RollupOutput};
 use super::rollup_work::{self, WORK_PER_STEP};
 use crate::block::encode::{BlockContent, LEVEL_SEALED, encode};
 use crate::block::{Block, BlockData, BlockMeta};
+use crate::segment::stored_block::sort_oldest_first;
 use crate::segment::stored_block::{BlockSearch, StoredBlock, retain_current};
 use crate::segment::{FooterEntry, OpenSegment, RESTORED_CUT_MS, Segment, SegmentWriter};
 use crate::state::StoreState;
@@ -256,6 +257,7 @@ impl RollupJob {
         let mut replaced = Vec::new();
         if level == MINUTES {
             added.retain(|block| is_whole || self.after < block.segment.number);
+            sort_oldest_first(&mut added);
         } else if is_whole {
             retain_current(&mut added, |time| MINUTES.window_start(time));
         } else {

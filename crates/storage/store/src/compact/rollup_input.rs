@@ -7,6 +7,7 @@ use super::coverage::FrameCoverage;
 use super::layout::RollupLayout;
 use super::level::RollupLevel;
 use super::rollup_rows::RollupRows;
+use crate::block::keep_first_of_each_time;
 use crate::block::{Block, ColumnGroup, GROUP_COLUMNS, RowTable, Sample};
 use crate::segment::sample_times::{SampleTimes, latest_in_step};
 use crate::segment::stored_block::StoredBlock;
@@ -22,7 +23,7 @@ pub(super) struct RollupInput<'a> {
     pub(super) start_ms: i64,
     pub(super) schema: &'a Schema,
     pub(super) coverage: &'a FrameCoverage,
-    /// Blocks of the finer level, the newest first.
+    /// Blocks of the finer level: raw ones the oldest first, and minutes the newest first.
     pub(super) added: Vec<OpenedBlock<'a>>,
     /// Minutes whose sums and counts are subtracted: see [`super::late_minutes`].
     pub(super) replaced: Vec<OpenedBlock<'a>>,
@@ -148,10 +149,7 @@ impl RollupInput<'_> {
 
             for (place, (column, samples)) in columns.iter().zip(&mut group).enumerate() {
                 // Blocks may overlap, and a sample that is in two of them must count once.
-                if !samples.is_sorted_by(|a, b| a.time_ms < b.time_ms) {
-                    samples.sort_by_key(|sample| (sample.time_ms, sample.value == STALE));
-                    samples.dedup_by_key(|sample| sample.time_ms);
-                }
+                keep_first_of_each_time(samples);
                 if is_remote {
                     for counted in self.counted.of_series(column, self.recomputed) {
                         samples.retain(|sample| counted.binary_search(&sample.time_ms).is_err());

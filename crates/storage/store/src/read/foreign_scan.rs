@@ -164,7 +164,7 @@ impl Store {
         let mut needed: Vec<&BlockAddress> = blocks.raw.iter().collect();
         needed.retain(|block| windows_of(block, range).any(|window| is_needed(block, window)));
 
-        // As in a rollup, the newest segment's sample of a time wins, unless it is a stale marker.
+        // As in a rollup, the oldest segment's sample of a time wins, unless it is a stale marker.
         needed.sort_by_key(|block| block.segment);
         let mut samples = BTreeMap::new();
         self.read_foreign(source, 0, needed.into_iter().copied(), &mut |address, block| {
@@ -175,7 +175,7 @@ impl Store {
             decoded.retain(|sample| is_needed(address, MINUTES.window_start(sample.time_ms)));
             for sample in decoded.iter() {
                 let known = samples.entry(sample.time_ms).or_insert(sample.value);
-                if sample.value.to_bits() != STALE {
+                if known.to_bits() == STALE {
                     *known = sample.value;
                 }
             }

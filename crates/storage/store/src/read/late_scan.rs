@@ -5,8 +5,8 @@
 
 use super::finder::SeriesLocation;
 use super::rollup_merge::RollupMerge;
-use super::rollup_scan::{columns_of, is_remote};
 use super::scan_buffers::ScanBuffers;
+use super::segment_view::sort_by_precedence;
 use super::segment_view::{SegmentSlice, SegmentView};
 use super::selected_part::SelectedPart;
 use crate::block::Block;
@@ -14,6 +14,7 @@ use crate::compact::late_minutes::LateMinutes;
 use crate::compact::level::{HOURS, MINUTES, step_end};
 use crate::segment::Segment;
 use crate::segment::stored_block::{BlockSearch, StoredBlock, retain_current};
+use crate::write::head::SeriesSource;
 use crate::{Store, StoreError, TimeRange};
 use std::sync::Arc;
 
@@ -195,13 +196,28 @@ fn own_raw_slices<'v>(
 ) -> Vec<SegmentSlice<'v>> {
     let own =
         view.overlapping(0, bounds).filter(|segment| segment.origin == 0 && is_wanted(segment));
-    own.map(|segment| SegmentSlice { segment, bounds }).collect()
+    let mut slices = Vec::from_iter(own.map(|segment| SegmentSlice { segment, bounds }));
+    sort_by_precedence(&mut slices);
+    slices
 }
 
 /// Returns the times of the samples that go into the rows within `rows`.
 fn samples_of_rows(rows: TimeRange, step_ms: i64) -> TimeRange {
     let into_step_ms = rows.start_ms.saturating_sub(1).rem_euclid(step_ms);
     TimeRange::new(rows.start_ms.saturating_sub(into_step_ms), rows.end_ms)
+}
+
+pub(super) fn columns_of(source: &SeriesSource, schema: u64) -> usize {
+    source.read().shape_of(schema).map_or(0, |shape| shape.columns)
+}
+
+/// Returns whether a series came by remote-write, and so has no sequence numbers.
+pub(super) fn is_remote(source: &SeriesSource, location: &SeriesLocation) -> bool {
+    let state = source.read();
+    location
+        .sections
+        .iter()
+        .all(|(schema, _)| state.shape_of(*schema).is_some_and(|shape| shape.is_remote))
 }
 
 const MAY_REPEAT: &str = "late samples were added to a rollup that does not record sample times: any that had been written \

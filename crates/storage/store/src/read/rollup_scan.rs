@@ -6,7 +6,7 @@
 
 use super::block_cache::{BlockLocation, CacheAdmission, GroupKey};
 use super::finder::SeriesLocation;
-use super::late_scan::LateScan;
+use super::late_scan::{LateScan, columns_of, is_remote};
 use super::rollup_merge::{RollupColumn, RollupMerge};
 use super::scan::{LazyBlock, has_left_head};
 use super::scan_buffers::ScanBuffers;
@@ -537,19 +537,6 @@ fn join_stores(mut own: RollupMerge, others: Vec<RollupMerge>) -> RollupMerge {
         own.join(other);
     }
     own
-}
-
-/// Returns whether a series came by remote-write, and so has no sequence numbers.
-pub(super) fn is_remote(source: &SeriesSource, location: &SeriesLocation) -> bool {
-    let state = source.read();
-    location
-        .sections
-        .iter()
-        .all(|(schema, _)| state.shape_of(*schema).is_some_and(|shape| shape.is_remote))
-}
-
-pub(super) fn columns_of(source: &SeriesSource, schema: u64) -> usize {
-    source.read().shape_of(schema).map_or(0, |shape| shape.columns)
 }
 
 /// Returns a time outside of which a series' sections have no samples.

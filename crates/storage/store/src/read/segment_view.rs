@@ -4,7 +4,6 @@ use crate::TimeRange;
 use crate::compact::horizon::ResolutionFloors;
 use crate::compact::level::{HOURS, MINUTES, RollupLevel, STEPS_MS};
 use crate::segment::Segment;
-use std::cmp::Reverse;
 use std::sync::Arc;
 
 #[derive(Debug)]
@@ -100,11 +99,7 @@ impl SegmentView {
             }
         }
 
-        // The first sample of a time wins, and of two rollup rows the newer file's is right. Raw segments
-        // all get key 0 and keep their order.
-        slices.sort_by_key(|SegmentSlice { segment, .. }| {
-            Reverse(segment.number * u64::from(segment.step_ms.min(1)))
-        });
+        sort_by_precedence(&mut slices);
         slices
     }
 
@@ -118,4 +113,13 @@ impl SegmentView {
     fn level(&self, step_ms: u32) -> &[SegmentTimes] {
         STEPS_MS.iter().position(|step| *step == step_ms).map_or(&[], |level| &self.levels[level])
     }
+}
+
+/// Puts first the segment whose value counts where two have one for the same time: of rollups the newer, and of raw
+/// samples the older.
+pub(super) fn sort_by_precedence(slices: &mut [SegmentSlice<'_>]) {
+    slices.sort_by_key(|SegmentSlice { segment, .. }| match segment.step_ms {
+        0 => (true, segment.number),
+        _ => (false, u64::MAX - segment.number),
+    });
 }

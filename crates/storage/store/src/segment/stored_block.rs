@@ -98,6 +98,11 @@ impl StoredBlock {
     }
 }
 
+/// Puts raw blocks into the order in which they were written, so that the first value of a time comes first.
+pub(crate) fn sort_oldest_first(blocks: &mut [StoredBlock]) {
+    blocks.sort_by_key(|block| block.segment.number);
+}
+
 /// Drops the rollup blocks that a newer one of the same store, section and window replaces. The newest go first.
 pub(crate) fn retain_current(blocks: &mut Vec<StoredBlock>, window_of: impl Fn(i64) -> i64) {
     let mut seen = BTreeSet::new();

@@ -2,9 +2,10 @@
 
 use super::totals::{ClockedStore, DAY_MS, HOUR_MS, SampleTotal, scrapes};
 use super::{HOST, Place, T0, row, schema};
-use crate::find_repeated_rollups;
+use crate::{RemoteSeries, find_repeated_rollups};
 use std::fs;
 use std::path::Path;
+use strobe_wire::schema::Labels;
 
 /// A segment of old samples expires at once. The record that their WAL file is sealed must outlive it,
 /// or each restart counts them again.
@@ -41,6 +42,31 @@ fn restarts_do_not_repeat_an_agents_old_rows() {
         let mut open = ClockedStore::open(&place, T0 + restart * 60_000);
         open.pass_keeping_wal(0);
         assert_eq!(open.total(IN_MINUTES_MS - DAY_MS), SampleTotal::ones(200), "{restart}");
+    }
+}
+
+/// The second value may be sealed into a segment that begins earlier or later than that of the first.
+#[test]
+fn the_first_of_two_values_stays_through_seals_and_rollups() {
+    for other_ms in [T0 - 50_000, T0 - 10_000] {
+        let place = Place::new("repeat-two-values");
+        let mut open = ClockedStore::open(&place, T0);
+        let time_ms = T0 - 30_000;
+        open.write(&["m"], &[time_ms]);
+        open.writer.complete(T0).unwrap();
+
+        let labels = Labels::of(&[("__name__", "m"), ("instance", "i"), ("job", "j")]);
+        open.writer.samples(&[RemoteSeries { labels, samples: vec![(time_ms, 2.0)] }]).unwrap();
+        open.writer.commit(T0).unwrap();
+        assert_eq!(open.total(T0 - HOUR_MS), SampleTotal::ones(1));
+        open.write(&["other"], &[other_ms]);
+        open.writer.complete(T0).unwrap();
+
+        for days in [0, 1, 3, 10, 10, 100] {
+            open.write(&["other"], &[open.now_ms]);
+            open.pass(days * DAY_MS);
+            assert_eq!(open.total(T0 - HOUR_MS), SampleTotal::ones(1), "{other_ms} {days}");
+        }
     }
 }
 

@@ -6,7 +6,6 @@
 
 use super::packed_rows::PackedRows;
 use super::revision::WriteMark;
-use super::young::YOUNG_ROWS;
 use crate::TimeRange;
 use crate::block::RowTable;
 use crate::names::SectionSchema;
@@ -155,6 +154,8 @@ impl LatestColumns {
 const READS_MIN: usize = 16;
 /// Twice the rows of a usual young block.
 const ROWS_MAX: usize = 2 * YOUNG_ROWS;
+/// A block's cost is mostly that of its columns, so fewer and longer ones are cheaper.
+pub(super) const YOUNG_ROWS: usize = 60;
 
 #[cfg(test)]
 mod tests {

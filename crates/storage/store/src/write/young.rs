@@ -1,6 +1,7 @@
 //! Young blocks: rows that are encoded early to get them out of memory, and again when they are sealed. Only
 //! the second encoding is compressed.
 
+use super::latest_rows::YOUNG_ROWS;
 use super::section::{HeadSection, YoungBlock};
 use super::spill::{BlockBytes, SpillFile};
 use crate::DecodeError;
@@ -125,8 +126,6 @@ pub(crate) fn decode_rows(bytes: &[u8]) -> Result<RowTable, DecodeError> {
     Block::open(BlockData::Memory(bytes))?.rows()
 }
 
-/// A block's cost is mostly that of its columns, so fewer and longer ones are cheaper.
-pub(super) const YOUNG_ROWS: usize = 60;
 /// More than a section makes between two seals at one row a second, so that it is spared the merge.
 const BLOCKS_PER_MERGE: usize = 18;
 const REMOTE_YOUNG_ROWS: usize = 12;

@@ -12,7 +12,7 @@ mod tests;
 
 pub use credentials::{KeyLookup, KeyReference};
 
-use super::object::items;
+use super::json_fields::items;
 use serde_json::{Map, Value, json};
 use std::path::Path;
 use strobe_config::duration::parse_ms;

@@ -1,8 +1,8 @@
 //! The relabeling rules of an endpoint: those that select its targets, those that name them, and its own.
 
 use super::{Monitor, MonitorError, MonitorKind, check_fields, copy_fields, names};
+use crate::kubernetes::json_fields::{items, text};
 use crate::kubernetes::labels::label_name;
-use crate::kubernetes::object::{items, text};
 use serde_json::{Map, Value, json};
 
 pub(super) fn target_rules(

@@ -8,8 +8,7 @@ use crate::log_rules::to_ns;
 use crate::rehearsal::test_store::{HOUR_MS, MINUTE_MS, START_MS};
 use crate::rule_file::{RuleDefinition, RuleGroup};
 use crate::rule_state::{
-    DataOutage, InheritedState, QueryAnswer, RecordedSample, RuleDataSource, RuleGroupState,
-    RuleSettings,
+    InheritedState, QueryAnswer, RecordedSample, RuleDataSource, RuleGroupState, RuleSettings,
 };
 use crate::unit_test::logs::InputLogStore;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -17,6 +16,7 @@ use strobe_promql::{
     Deadline, NAME, QueryEngine, QueryLimits, ReadOptions, Sample, SeriesLabels, SeriesOverlay,
     SeriesOwners, StandingQuery,
 };
+use strobe_store::DataOutage;
 use strobe_store::Store;
 use strobe_wire::logs::{LogEntry, LogLabel};
 use strobe_wire::schema::STALE;

@@ -4,6 +4,7 @@ use super::{FOLD_ROWS, RemoteStaging, StagedSeries};
 use crate::TimeRange;
 use crate::block::Sample;
 use crate::block::encode::{BlockContent, LEVEL_SEALED, encode};
+use crate::block::keep_first_of_each_time;
 use crate::block::{BlockMeta, ROWS_MAX, RowTable, TimedColumn};
 use crate::names::{REMOTE_SECTION, SectionSchema};
 use crate::write::head::SourceState;
@@ -302,8 +303,7 @@ impl StagedSeries {
             self.boundary.clear();
         }
 
-        taken.sort_by_key(|sample| sample.time_ms);
-        taken.dedup_by_key(|sample| sample.time_ms);
+        keep_first_of_each_time(taken);
     }
 
     fn release_spare_room(&mut self) {
