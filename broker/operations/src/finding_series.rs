@@ -137,6 +137,8 @@ impl BrokerSurvey<'_> {
             let members = report.members.iter();
             conditions.extend(members.map(|it| (key(findings::BROKER_DOWN, it.id), it.down)));
             conditions.insert(key(findings::NO_OWNER, NO_BROKER), report.owners.contains(&0));
+            let is_unstable = findings::frequent_leader_changes(self.vitals).is_some();
+            conditions.insert(key(findings::LEADER_CHANGES, NO_BROKER), is_unstable);
         }
 
         for (&broker, answer) in self.vitals {
@@ -144,7 +146,7 @@ impl BrokerSurvey<'_> {
             let mut found = Vec::new();
             findings::of_broker("", &answer.vitals, &mut found);
             findings::of_stored_data("", answer, &mut found);
-            for code in findings::BROKER_CODES.into_iter().chain(findings::LOG_ARCHIVE_CODES) {
+            for code in findings::BROKER_CODES.into_iter().chain(findings::REPORT_CODES) {
                 conditions.insert(key(code, broker), found.iter().any(|it| it.code == code));
             }
 

@@ -2,6 +2,7 @@
 
 use super::copy_findings::of_copies;
 use super::finding::{ClusterFinding, FindingSeverity};
+use super::instability::{CRASHES_MIN, LEADER_CHANGES_MIN};
 use super::scaling::ScalingProposal;
 use super::vitals::{BrokerVitals, ReportedFault, VitalsReport};
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,11 +12,13 @@ use strobe_cluster::kinds::members::MemberStage;
 use strobe_wire::limits::SHARDS;
 
 /// The codes of all findings. Each has a heading in `docs/runbooks.md`.
-pub const CODES: [&str; 21] = [
+pub const CODES: [&str; 23] = [
     STALLED,
     NOT_A_MEMBER,
     NO_LEADER,
     BROKER_DOWN,
+    BROKER_CRASHES,
+    LEADER_CHANGES,
     BROKER_MUTE,
     NO_OWNER,
     CATCHING_UP,
@@ -39,8 +42,8 @@ pub const CODES: [&str; 21] = [
 pub(crate) const BROKER_CODES: [&str; 5] =
     [STORE_REFUSES, ACKS_SLOW, REDIS_AWAY, REDIS_BEHIND, REDIS_FENCED];
 
-/// The codes that [`of_stored_data`] gives to a MySQL archive. They have headings too.
-pub(crate) const LOG_ARCHIVE_CODES: [&str; 2] = [LOG_OUTPUT_BEHIND, LOG_ARCHIVE_GAP];
+/// The codes of [`of_stored_data`] that become series just as it finds them.
+pub(crate) const REPORT_CODES: [&str; 3] = [BROKER_CRASHES, LOG_OUTPUT_BEHIND, LOG_ARCHIVE_GAP];
 
 /// Like [`of_cluster`], with what only the full reports tell.
 pub(crate) fn of_reports(
@@ -78,6 +81,11 @@ pub(crate) fn of_reports(
         push_bad(&mut found, BROKER_FOREIGN, &why);
     }
 
+    if let Some(count) = frequent_leader_changes(answers) {
+        let why = format!("the cluster's leader has changed {count} times in the last hour");
+        push_bad(&mut found, LEADER_CHANGES, &why);
+    }
+
     // If no broker sends, that is meant, and the list of alerts says so.
     let with_setting =
         |sends| answers.iter().filter(move |(_, answer)| answer.sends_notifications == Some(sends));
@@ -92,11 +100,21 @@ pub(crate) fn of_reports(
     found
 }
 
+/// Returns the changes of leader in the last hour, if they are too many. The longest-running broker has seen the most.
+pub(crate) fn frequent_leader_changes(answers: &BTreeMap<u64, VitalsReport>) -> Option<usize> {
+    let most = answers.values().map(|answer| answer.leader_change_count).max();
+    most.filter(|count| *count >= LEADER_CHANGES_MIN)
+}
+
 /// Adds the findings of one broker's health, copies, retention and MySQL archive.
 pub(crate) fn of_stored_data(name: &str, report: &VitalsReport, found: &mut Vec<ClusterFinding>) {
     for ReportedFault { phrase, is_routine } in &report.faults {
         let kind = if *is_routine { FindingSeverity::Note } else { FindingSeverity::Bad };
         found.push(ClusterFinding { kind, code: NOT_HEALTHY, why: format!("{name} {phrase}") });
+    }
+    if let count @ CRASHES_MIN.. = report.crash_count {
+        let why = format!("{name} has crashed or been killed {count} times in the last hour");
+        push_bad(found, BROKER_CRASHES, &why);
     }
     if report.is_short_of_room && report.vitals.storing {
         let why = format!(
@@ -354,6 +372,8 @@ const STALLED: &str = "control-plane-stalled";
 const NOT_A_MEMBER: &str = "not-a-member";
 const NO_LEADER: &str = "no-leader";
 pub(crate) const BROKER_DOWN: &str = "broker-down";
+pub(crate) const BROKER_CRASHES: &str = "broker-crashes";
+pub(crate) const LEADER_CHANGES: &str = "leader-changes";
 const LINK_BROKEN: &str = "link-broken";
 const BROKER_FOREIGN: &str = "broker-foreign";
 const BROKER_MUTE: &str = "broker-mute";

@@ -3,6 +3,7 @@
 use super::expiry_guard::ExpiryGuard;
 use super::finding_series::CounterWatch;
 use super::idle_rules::IdleRule;
+use super::instability::{LeaderChanges, RecentEvents};
 use super::restore::gap::RestoreGap;
 use super::scaling::ScalingProposal;
 use super::vitals::{
@@ -59,6 +60,8 @@ pub struct HealthService {
     pub(super) drain_status: Mutex<Option<String>>,
     pub(super) expiry: Arc<ExpiryGuard>,
     pub(super) restore_gap: RestoreGap,
+    pub(super) crashes: RecentEvents,
+    pub(super) leader_changes: Mutex<LeaderChanges>,
     pub(super) auth: Arc<AuthService>,
     /// The retention rules of logs that matched no stream at the last look.
     pub(super) idle_rules: Mutex<Vec<IdleRule>>,
@@ -163,6 +166,8 @@ impl HealthService {
             has_deferred_logs: lock(&self.deferred_logs).has_risen(deferred, wall_ms()),
             has_refused_series: lock(&self.refused_series).has_risen(refused, wall_ms()),
             is_short_of_room: self.peers.health.disk().room() == StorageRoom::Full,
+            crash_count: self.crashes.count_last_hour(wall_ms()),
+            leader_change_count: lock(&self.leader_changes).events.count_last_hour(wall_ms()),
             links: lock(&self.links).clone(),
             expiry_delay: self.expiry.delay(),
             sample_cut: self.store.retention_cut(ALL_TIME).map(ReportedCut::from),

@@ -16,6 +16,7 @@ mod finding_series;
 pub mod findings;
 pub mod health_service;
 mod idle_rules;
+pub mod instability;
 mod join_check;
 pub mod keys;
 mod read_positions;

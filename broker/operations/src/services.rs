@@ -7,6 +7,7 @@ use super::config_service::ConfigService;
 use super::deletion_service::DeletionService;
 use super::expiry_guard::{ExpiryGuard, downtime_ms};
 use super::health_service::HealthService;
+use super::instability::RecentEvents;
 use super::redis_sharing_service::RedisSharingService;
 use super::restore::gap::RestoreGap;
 use super::takeover_service::TakeoverService;
@@ -129,6 +130,8 @@ impl OperationServices {
             links: Mutex::default(),
             expiry: Arc::new(ExpiryGuard::new(parts, logs.live_settings.clone())),
             restore_gap: RestoreGap::load(parts),
+            crashes: RecentEvents::crashes(&config.dir),
+            leader_changes: Mutex::default(),
             auth: Arc::clone(&auth),
             idle_rules: Mutex::default(),
             registry: registry.clone(),

@@ -71,6 +71,10 @@ pub(crate) struct VitalsReport {
     pub(crate) has_deferred_logs: bool,
     /// Whether it has asked its cluster to take its shards.
     pub(crate) is_short_of_room: bool,
+    /// How often it has started after a crash within the last hour.
+    pub(crate) crash_count: usize,
+    /// How many changes of leader it has seen within the last hour.
+    pub(crate) leader_change_count: usize,
     pub(crate) links: PeerLinks,
     pub(crate) expiry_delay: Option<ExpiryDelay>,
     /// What its size limits have removed before its time.

@@ -37,6 +37,7 @@ use strobe_broker_metrics::live_feed::LiveFeed;
 use strobe_broker_metrics::run::writer;
 use strobe_broker_metrics::write_service::WRITES_MAX;
 use strobe_broker_metrics::writer::WriteCommand;
+use strobe_broker_operations::instability::RunningMark;
 use strobe_broker_operations::settings_applier::SettingsApplier;
 use strobe_broker_operations::{backup, restore};
 use strobe_broker_scraping::kubernetes::pod_labels;
@@ -53,7 +54,14 @@ pub(crate) struct RunningBroker {
     pub(crate) services: Arc<Services>,
     pub(crate) live_feed: LiveFeed,
     /// Keeps the state directory locked for as long as a thread may write to it.
-    state_dir: Mutex<Option<StateDir>>,
+    state_dir: Mutex<Option<UsedStateDir>>,
+}
+
+/// The fields are dropped in this order, so the mark is gone before another broker can start.
+#[derive(Debug)]
+struct UsedStateDir {
+    _mark: RunningMark,
+    _lock: StateDir,
 }
 
 /// What an earlier run left in the state directory.
@@ -261,7 +269,7 @@ fn check_files(config: &BrokerConfig) -> Result<(), BrokerError> {
     pipelines.map_err(BrokerError::io("load the log pipelines"))
 }
 
-fn open_state_dir(config: &BrokerConfig) -> Result<StateDir, BrokerError> {
+fn open_state_dir(config: &BrokerConfig) -> Result<UsedStateDir, BrokerError> {
     let download = config.dir.join(backup::DOWNLOAD);
     if download.exists() {
         let why =
@@ -277,7 +285,7 @@ fn open_state_dir(config: &BrokerConfig) -> Result<StateDir, BrokerError> {
 
     // A crash during a backup leaves its links behind.
     backup::clear(&config.dir);
-    Ok(state_dir)
+    Ok(UsedStateDir { _mark: RunningMark::set(&config.dir, wall_ms()), _lock: state_dir })
 }
 
 fn recover_and_listen(

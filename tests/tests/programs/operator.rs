@@ -86,6 +86,26 @@ fn brokers_miss_each_other_as_soon_as_they_are_told_to() {
     assert!(Duration::from_secs(4) < stopped.elapsed(), "{:?}", stopped.elapsed());
 }
 
+#[test]
+fn three_crashes_are_a_finding_and_clean_stops_are_none() {
+    let mut cluster = Cluster::alone("crashes");
+    for is_crash in [true, false, false, false, true, true] {
+        let (ok, said) = ask(&cluster, 0, &["doctor"]);
+        assert!(ok, "{said}");
+        if is_crash {
+            cluster.kill(0);
+        } else {
+            cluster.stop();
+        }
+        cluster.restart(0);
+    }
+    let (ok, said) = ask(&cluster, 0, &["doctor"]);
+    assert!(!ok && said.contains("has crashed or been killed 3 times"), "{said}");
+    wait("the alert fires", || {
+        cluster.get(0, "/api/v2/alerts", "").to_string().contains("BrokerCrashing")
+    });
+}
+
 /// The only broker can go nowhere, and who is asked to join nobody is told where to look.
 #[test]
 fn a_broker_alone_is_told_what_it_lacks() {

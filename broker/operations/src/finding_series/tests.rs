@@ -71,6 +71,8 @@ fn every_finding_that_a_default_rule_reads_is_raised_by_its_cause() {
             redis: Some(RedisVitals::default()),
             ..healthy(9_000).vitals
         },
+        crash_count: 3,
+        leader_change_count: 8,
         has_lost_frames: true,
         has_found_damage: true,
         has_refused_series: true,
@@ -101,7 +103,7 @@ fn every_finding_that_a_default_rule_reads_is_raised_by_its_cause() {
     let file = default_rule_file(&[]);
     let expressions = file.lines().filter_map(|line| line.trim().strip_prefix("expr: "));
     let expressions: Vec<&str> = expressions.filter(|it| it.starts_with(METRIC)).collect();
-    assert_eq!(expressions.len(), 20);
+    assert_eq!(expressions.len(), 22);
     for expression in expressions {
         assert!(values(&series, expression, 1_000).is_empty(), "{expression}");
         assert_eq!(values(&series, expression, 2_000), [1.0], "{expression}");

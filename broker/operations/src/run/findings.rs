@@ -52,7 +52,11 @@ impl FindingLoop {
         if self.health.net_counts().turned_at.is_none() {
             return;
         }
-        let report = match self.plane.is_clustered().then(|| self.plane.report()) {
+        let report = self.plane.is_clustered().then(|| self.plane.report());
+        if let Some(leader) = report.iter().flatten().find_map(|report| report.leader) {
+            lock(&self.health.leader_changes).observe(leader, wall_ms());
+        }
+        let report = match report {
             None => None,
             Some(Ok(report)) if report.leader == Some(report.me) => Some(report),
             Some(_) => {

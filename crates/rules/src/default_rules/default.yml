@@ -1423,8 +1423,24 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} is down'
-          description: 'Start it. If it is permanently lost, remove it from the cluster.'
+          description: 'The leader cannot reach it. `strobe status` says whether it has stopped, or the link between them is broken.'
           runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=broker-down'
+
+      - alert: BrokerCrashing
+        expr: strobe_finding{code="broker-crashes"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ with $labels.broker }}Broker {{ . }}{{ else }}The broker{{ end }} keeps crashing'
+          description: 'It has crashed or been killed at least 3 times in the last hour. Read its log, and check its memory limit.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=broker-crashes'
+
+      - alert: LeaderUnstable
+        expr: strobe_finding{code="leader-changes"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: 'The leader of the cluster keeps changing'
+          description: 'It has changed at least 8 times in the last hour, which delays alerts. Look for brokers that crash or stall, and for packet loss.'
+          runbook_url: '{{ $externalURL }}/#/alerts/runbook?name=leader-changes'
 
       - alert: BrokerDiskFull
         expr: strobe_finding{code="store-refuses"} == 1

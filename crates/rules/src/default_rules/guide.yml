@@ -697,6 +697,12 @@ BrokerDown:
     topic: other
     expr: 'sum(strobe_finding{code="broker-down"})'
 
+BrokerCrashing:
+  meaning: 'A broker has crashed or been killed at least 3 times in the last hour.'
+
+LeaderUnstable:
+  meaning: 'The leader of the cluster has changed at least 8 times in the last hour.'
+
 BrokerDiskFull:
   meaning: 'A broker cannot store data, because its disk is full or failing.'
 

@@ -365,12 +365,16 @@ broker:
     'strobe_finding{code="forwarding-failing"}': 0
     'strobe_finding{code="discovery-failing"}': 0
     'strobe_finding{code="log-archive-gap"}': 0
+    'strobe_finding{code="broker-crashes"}': 0
+    'strobe_finding{code="leader-changes"}': 0
     'strobe_finding{code="not-sound"}': 0
     'strobe_finding{code="damage-found"}': 0
     'strobe_finding{code="clocks-differ"}': 0
     'strobe_finding{code="a-certificate-ends"}': 0
   faults:
     BrokerDown: {state: {'strobe_finding{code="broker-down"}': 1}}
+    BrokerCrashing: {state: {'strobe_finding{code="broker-crashes"}': 1}}
+    LeaderUnstable: {state: {'strobe_finding{code="leader-changes"}': 1}}
     BrokerDiskFull: {state: {'strobe_finding{code="store-refuses"}': 1}}
     ShardsWithoutOwner: {state: {'strobe_finding{code="shards-without-owner"}': 1}}
     RedisAway: {state: {'strobe_finding{code="redis-away"}': 1}}
